@@ -51,11 +51,11 @@ class Host:
     async def version(self):
         return None
 
-    async def testimony(self):
+    async def reported(self):
         found = await self.collector.collect()
         wwids = tuple(sorted(each.map.uuid for each in found.luns.verdicts))
         lacks = UNPLACED if found.failing else None
-        return graphs.Testimony(self.name, report.decode(stamp(found.connections, 1)), wwids, lacks=lacks)
+        return graphs.ReportedConnections(self.name, report.decode(stamp(found.connections, 1)), wwids, lacks=lacks)
 
 
 class Cluster(Bench):
@@ -70,7 +70,7 @@ class Cluster(Bench):
         for _ in range(seconds // 10):
             self.passes(10)
             self.writes += sum([await host.collector.sample() for host in self.hosts])
-        self.graph = build([await host.testimony() for host in self.hosts])
+        self.graph = build([await host.reported() for host in self.hosts])
         self.seen = watch.follow(None, self.graph, self.san.clock.now)
         return entries.entries(self.seen, self.graph, Names(lambda _: None, {}), self.san.clock.now)
 

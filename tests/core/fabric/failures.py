@@ -17,20 +17,20 @@ SWITCH = "switch:A/1"
 
 
 def host(name, db="uuuu", web=None, *, pairs=None, current=True, **fields):
-    """Return a node with these profiles. `x`: the connection is down. `X`: port a has no link either."""
-    profiles = {"db": db, "web": web}
-    luns = {wwid: profile.lower().replace("x", "d") for wwid, profile in profiles.items() if profile}
+    """Return a node with these patterns. `x`: the connection is down. `X`: port a has no link either."""
+    patterns = {"db": db, "web": web}
+    luns = {wwid: pattern.lower().replace("x", "d") for wwid, pattern in patterns.items() if pattern}
     down = [place for place, letter in enumerate(db) if letter in "xX"]
-    testimony = node(name, pairs or fc("down" if "X" in db else "up"), luns, down=down, **fields)
-    return replace(testimony, current=current, stalled=frozenset(luns if fields.get("stalled") else ()))
+    reported = node(name, pairs or fc("down" if "X" in db else "up"), luns, down=down, **fields)
+    return replace(reported, current=current, stalled=frozenset(luns if fields.get("stalled") else ()))
 
 
-def san(*profiles, **first):
+def san(*patterns, **first):
     """Return the graph of n1, n2 and so on. `duuu/uuuu` has the LUNs db and web. `first` has the fields of n1."""
     nodes = []
-    for number, profile in enumerate(profiles, 1):
+    for number, pattern in enumerate(patterns, 1):
         fields = first if number == 1 else {}
-        nodes.append(host(f"n{number}", *profile.split("/"), **fields))
+        nodes.append(host(f"n{number}", *pattern.split("/"), **fields))
     return build(nodes)
 
 

@@ -15,7 +15,7 @@ NOW = 1_751_546_766
 
 
 def node(name, pairs, luns=None, *, down=(), **fields):
-    """Return a node with these (initiator, target) pairs. `luns` has profiles by WWID, `down` places of pairs."""
+    """Return a node with these (initiator, target) pairs. `luns` has patterns by WWID, `down` places of pairs."""
     if luns is None:
         luns = {"lun": "".join("d" if place in down else "u" for place in range(len(pairs)))}
     near, far = (tuple(dict.fromkeys(pair[end] for pair in pairs)) for end in (0, 1))
@@ -24,7 +24,7 @@ def node(name, pairs, luns=None, *, down=(), **fields):
     report = FabricReport(
         NOW, near, far, nexuses, profiles=tuple(luns.values()), luns=runs, **{"watched": 0, **fields}
     )
-    return graph.Testimony(name, report, tuple(luns))
+    return graph.ReportedConnections(name, report, tuple(luns))
 
 
 def fc(link_a="up", array="array", groups=(1, 2)):

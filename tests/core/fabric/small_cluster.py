@@ -19,7 +19,7 @@ HAD_LUN = Report({"lun": MapReport("optimal", 4, 4)}, NOW)
 
 
 def column(name="n1", luns=None, *, pairs=None, online=True, reported=None, **published):
-    """Return a node with the ports of `fc`. `luns` has profiles by WWID, `reported` fields of its connections."""
+    """Return a node with the ports of `fc`. `luns` has patterns by WWID, `reported` fields of its connections."""
     luns = {"lun": "uuuu"} if luns is None else dict(sorted(luns.items()))
     connections = replace(node(name, pairs or fc(), luns, of=digest(luns)).report, **(reported or {}))
     maps = {}

@@ -62,9 +62,9 @@ def test_a_dead_part_is_said_to_have_no_working_path(down, answer):
     assert "none of its paths works" in found.reason
 
 
-@pytest.mark.parametrize("profile", ["ss", "sb", "bs", "rs", "ds", "bb"])
-def test_the_answer_stays_no_while_io_fails_the_standby_paths_of_a_lun(profile):
-    assert asked([node("n1", iscsi(), {"a": profile, "b": "uu"})], "fabric:A").answer == "no"
+@pytest.mark.parametrize("pattern", ["ss", "sb", "bs", "rs", "ds", "bb"])
+def test_the_answer_stays_no_while_io_fails_the_standby_paths_of_a_lun(pattern):
+    assert asked([node("n1", iscsi(), {"a": pattern, "b": "uu"})], "fabric:A").answer == "no"
 
 
 def test_standby_paths_that_io_fails_are_an_effect_of_the_lost_controller():
@@ -105,18 +105,18 @@ def test_an_array_does_not_take_the_time_of_a_lun_nor_the_lun_its_time():
 
 
 @pytest.mark.parametrize(
-    ("profile", "end"),
+    ("pattern", "end"),
     [
         ("ub", "at controller 2 of array iqn.x (ALUA state: standby)"),
         ("ud", "at target port iqn.x@10.2.0.1:3260 of array iqn.x"),
         ("ba", "to any node (ALUA state: standby and unavailable)"),
     ],
 )
-def test_paths_that_the_array_refuses_name_what_they_share(profile, end):
-    (cause,) = told([node("n1", iscsi(), {"a": profile, "b": profile})]).values()
+def test_paths_that_the_array_refuses_name_what_they_share(pattern, end):
+    (cause,) = told([node("n1", iscsi(), {"a": pattern, "b": pattern})]).values()
     assert cause.title == f"LUNs a and b are not presented {end}"
-    assert ("Map" in cause.remedy) == (profile == "ud")
-    assert ("If none applies, check the LUN mapping" in cause.remedy) == (profile != "ud")
+    assert ("Map" in cause.remedy) == (pattern == "ud")
+    assert ("If none applies, check the LUN mapping" in cause.remedy) == (pattern != "ud")
 
 
 def test_a_lun_that_fails_everywhere_does_not_turn_a_failed_path_of_another_into_a_port():

@@ -23,21 +23,21 @@ def value(luns: dict[str, str], limit: int = 32_768) -> bytes:
 
 
 @given(LUNS)
-def test_each_lun_is_read_back_with_its_profile(luns: dict[str, str]) -> None:
+def test_each_lun_is_read_back_with_its_pattern(luns: dict[str, str]) -> None:
     found = report.decode(value(luns))
     assert found.of == report.digest(sorted(luns))
-    profiles = report.profiles_of(found, sorted(luns))
-    assert {wwid: profile for profile, wwids in profiles for wwid in wwids} == luns
+    patterns = report.path_patterns_of(found, sorted(luns))
+    assert {wwid: pattern for pattern, wwids in patterns for wwid in wwids} == luns
 
 
-def test_luns_of_the_rarest_profiles_are_cut_where_room_is_short() -> None:
+def test_luns_of_the_rarest_patterns_are_cut_where_room_is_short() -> None:
     luns = {f"{number:033x}": f"{number:04b}".replace("0", "u").replace("1", "d") for number in range(16)}
     luns |= {f"{number:033x}": "uuuu" for number in range(16, 1000)}
     limit = len(value(luns)) - 30
     shortened = value(luns, limit)
     found = report.decode(shortened)
     assert len(shortened) < limit
-    assert found.cut + sum(len(wwids) for _, wwids in report.profiles_of(found, sorted(luns))) == 1000
+    assert found.cut + sum(len(wwids) for _, wwids in report.path_patterns_of(found, sorted(luns))) == 1000
     assert 0 < found.cut < 16
 
 

@@ -40,7 +40,7 @@ def test_a_report_of_other_luns_than_the_connections_leaves_the_last_pair() -> N
 
 
 @pytest.mark.parametrize("garbage", [b"", b"garbage", b'{"time":1e99}', b'{"time":1,"nexuses":[[0,0,"up"]]}'])
-def test_garbage_of_one_node_costs_its_own_testimony_only(garbage: bytes) -> None:
+def test_garbage_of_one_node_costs_its_own_connections_only(garbage: bytes) -> None:
     published = values([SWITCH])
     published["pve1"][KEY] = garbage
     fabric = Fabric()

@@ -1,4 +1,4 @@
-"""Nodes and maintenance windows before and during planned work. A profile has two paths in fabric A, then two in B."""
+"""Nodes and maintenance windows before and during planned work. A pattern has two paths in fabric A, then two in B."""
 
 from msgspec.structs import replace
 
@@ -20,16 +20,16 @@ ON_DEMAND = Notes(on_demand=("cluster",))
 VM = User(GUEST, "VM 100", frozenset({"lun"}))
 
 
-def n1(profile=None, **fields):
-    return node("n1", fc(), {"lun": profile} if profile else None, **fields)
+def n1(pattern=None, **fields):
+    return node("n1", fc(), {"lun": pattern} if pattern else None, **fields)
 
 
-def n2(profile=None, **fields):
-    return replace(n1(profile, **fields), node="n2")
+def n2(pattern=None, **fields):
+    return replace(n1(pattern, **fields), node="n2")
 
 
-def silent(testimony):
-    return replace(testimony, current=False)
+def silent(reported):
+    return replace(reported, current=False)
 
 
 def bonded(first_link="up", **fields):
@@ -38,9 +38,9 @@ def bonded(first_link="up", **fields):
     return node("n1", iscsi(physical=(bond, bond)), **fields)
 
 
-def with_sessions(testimony, *states):
-    nexuses = tuple((*nexus[:2], state) for nexus, state in zip(testimony.report.nexuses, states, strict=True))
-    return replace(testimony, report=replace(testimony.report, nexuses=nexuses))
+def with_sessions(reported, *states):
+    nexuses = tuple((*nexus[:2], state) for nexus, state in zip(reported.report.nexuses, states, strict=True))
+    return replace(reported, report=replace(reported.report, nexuses=nexuses))
 
 
 def new_adapter():

@@ -137,12 +137,14 @@ class PluginDisks:
             self._learned_from, self._revision = inputs, revision
 
     async def _learn(self, users: Users, snapshot: Snapshot, storages: Mapping[str, Storage]) -> None:
-        from pathfleet.core.view.luns.plugin_disks import Evidence, learn  # noqa: PLC0415 - only plug-ins need it
+        from pathfleet.core.view.luns.plugin_disks import DiskClues, learn  # noqa: PLC0415 - only plug-ins need it
 
         if guests := await self._platform.guests():
             names = {verdict.map.uuid: verdict.map.name for verdict in snapshot.verdicts}
             sizes = await asyncio.to_thread(self._size_bytes, snapshot.devices)
-            learned = learn(Evidence(users, guests, storages, names, sizes), self._own, self.known(), int(time.time()))
+            learned = learn(
+                DiskClues(users, guests, storages, names, sizes), self._own, self.known(), int(time.time())
+            )
             self._own, self._is_complete = learned.disks, learned.is_complete
 
     def _size_bytes(self, devices: Mapping[str, str]) -> dict[str, int]:

@@ -34,7 +34,7 @@ from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
 from pathfleet.core.doctor.rules.guests import STUCK_CODES, stuck_in
 from pathfleet.core.doctor.rules.thin_pools import users_of_pool
-from pathfleet.core.fabric.model.graph import Testimony, set_of
+from pathfleet.core.fabric.model.graph import ReportedConnections, set_of
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.matrix.causes import WITHOUT_IO, Effect, LunsByNode, add_luns, luns_by_node
 from pathfleet.core.matrix.column import Column
@@ -312,17 +312,19 @@ def _beside_size_zero(column: Column) -> tuple[tuple[str, frozenset[str]], ...]:
     # without their own ports and times, most nodes share a result
     ports = (Initiator("", ""),) * len(report.initiators)
     paths = FabricReport(0, ports, report.targets, report.nexuses, profiles=report.profiles, luns=report.luns)
-    return _harm_of_sized_paths(Testimony("", paths, column.counted_by(report), empty=examination.traits[EMPTY]))
+    return _harm_of_sized_paths(
+        ReportedConnections("", paths, column.counted_by(report), empty=examination.traits[EMPTY])
+    )
 
 
 @lru_cache(maxsize=64)
-def _harm_of_sized_paths(testimony: Testimony) -> tuple[tuple[str, frozenset[str]], ...]:
+def _harm_of_sized_paths(reported: ReportedConnections) -> tuple[tuple[str, frozenset[str]], ...]:
     from pathfleet.core.fabric.model import path_states  # noqa: PLC0415 - `status` loads this module only to print
     from pathfleet.core.fabric.model.lun_groups import lun_groups  # noqa: PLC0415
 
-    down = set_of(testimony.report.down)
+    down = set_of(reported.report.down)
     parts = []
-    for group in lun_groups(testimony, 0):
+    for group in lun_groups(reported, 0):
         working = path_states.working_without(group, down)
         if group.empty and working:
             kind = (
@@ -349,14 +351,14 @@ def _by_paths_counted(luns: frozenset[str], node: str, examined: Examined) -> li
 
 
 @lru_cache(maxsize=64)
-def _unnoticed(profiles: tuple[str, ...], down: frozenset[int]) -> str | None:
+def _unnoticed(path_patterns: tuple[str, ...], down: frozenset[int]) -> str | None:
     """Return the harm on a node whose cells still count paths over connections that are `down`, else None."""
     is_unnoticed = False
     kinds = set()
-    for profile in profiles:
-        working = [path for place, path in enumerate(profile) if path in USABLE and place not in down]
-        is_unnoticed |= len(working) < sum(path in USABLE for path in profile)
-        total = len(profile) - profile.count(NO_PATH)
+    for path_pattern in path_patterns:
+        working = [path for place, path in enumerate(path_pattern) if path in USABLE and place not in down]
+        is_unnoticed |= len(working) < sum(path in USABLE for path in path_pattern)
+        total = len(path_pattern) - path_pattern.count(NO_PATH)
         if 0 < len(working) < total:
             kinds.add("standby" if set(working) == {STANDBY} else _kind_of_counts(len(working), total))
     if not is_unnoticed:

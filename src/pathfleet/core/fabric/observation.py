@@ -207,9 +207,9 @@ class Observation(Struct, frozen=True):
 
     def _content(self, pairs: list[Pair], returned: Collection[Pair | str], limit: int, log: Log | None) -> Content:
         initiators, targets = ([*dict.fromkeys(pair[end] for pair in pairs)] for end in (0, 1))
-        luns = by_object(lambda letters: _profile(letters, pairs, returned), self.luns)
+        luns = by_object(lambda letters: _path_pattern(letters, pairs, returned), self.luns)
         back = {wwid: letters for wwid, letters in self.luns.items() if wwid in returned} if returned else {}
-        luns |= by_object(lambda letters: _profile(letters, pairs, letters), back)
+        luns |= by_object(lambda letters: _path_pattern(letters, pairs, letters), back)
         return report.content(
             [self.known.initiators[name] for name in initiators],
             [self.known.targets[name] for name in targets],
@@ -222,16 +222,16 @@ class Observation(Struct, frozen=True):
     def _last(self, pairs: list[Pair], limit: int) -> Content:
         """Return the field `last` within a quarter of the value. Where room is short, it has no marks."""
         alike = defaultdict[str, list[str]](list)
-        for wwid, profile in by_object(lambda letters: _profile(letters, pairs, ()), self.last).items():
-            alike[profile].append(wwid)
-        named = sorted((profile, marks(luns)) for profile, luns in alike.items())
-        for rows in (named, [(profile, "") for profile, _ in named]):
+        for wwid, path_pattern in by_object(lambda letters: _path_pattern(letters, pairs, ()), self.last).items():
+            alike[path_pattern].append(wwid)
+        named = sorted((path_pattern, marks(luns)) for path_pattern, luns in alike.items())
+        for rows in (named, [(path_pattern, "") for path_pattern, _ in named]):
             if rows and report.fits({"last": rows}, limit // 4):
                 return {"last": rows}
         return {}
 
 
-def _profile(letters: Mapping[Pair, str], pairs: Iterable[Pair], back: Collection[Pair | str]) -> str:
+def _path_pattern(letters: Mapping[Pair, str], pairs: Iterable[Pair], back: Collection[Pair | str]) -> str:
     now = {pair: RETURNING if pair in back and letter not in USABLE else letter for pair, letter in letters.items()}
     return "".join(now.get(pair, NO_PATH) for pair in pairs)
 

@@ -1,6 +1,6 @@
 """The SAN from the reports of all nodes: its parts, causes of failures, and the impact of maintenance.
 
-`Fabric` takes input, follows time and keeps results. Its state is a frozen `Snapshot`, and `answers` has the logic.
+`Fabric` takes input, follows time and keeps results. Its state is a frozen `SanState`, and `answers` has the logic.
 """
 
 from __future__ import annotations
@@ -24,14 +24,23 @@ from pathfleet.core.fabric.maintenance.maintenance import Maintenance
 from pathfleet.core.fabric.maintenance.stopwatch import Stopwatch
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow, Planned
 from pathfleet.core.fabric.model.building import build
-from pathfleet.core.fabric.model.graph import Connection, Graph, Outage, Part, Weakness, members, set_of, union
+from pathfleet.core.fabric.model.graph import (
+    Connection,
+    ConnectionOutage,
+    Graph,
+    Part,
+    Weakness,
+    members,
+    set_of,
+    union,
+)
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.fabric.model.naming import Names, device_of, part_name, ports_of, short_port_name
 from pathfleet.core.fabric.model.redundancy import WeaknessFinder
 from pathfleet.core.fabric.state import following
 from pathfleet.core.fabric.state.nodes import Nodes
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.causes import CauseEntry, CausesDocument
 from pathfleet.core.report import notes
@@ -97,7 +106,7 @@ class Fabric:
         self.labels: Mapping[str, str] = {}
 
         empty = build(())
-        self._followed = Snapshot(
+        self._followed = SanState(
             nodes=Nodes(),
             graph=empty,
             maintenance=Maintenance((), empty, 0),
@@ -117,10 +126,10 @@ class Fabric:
         self._weakness_finder = WeaknessFinder()
         self._last_faults: _Cached[Mapping[str, tuple[str, ...]]] = _Cached({})
         self._weaknesses: _Cached[tuple[Weakness, ...]] = _Cached(())
-        self._blames: _Cached[dict[object, dict[Blame, Outage]]] = _Cached({})
+        self._blames: _Cached[dict[object, dict[Blame, ConnectionOutage]]] = _Cached({})
 
     @property
-    def snapshot(self) -> Snapshot:
+    def san_state(self) -> SanState:
         """The result of the last `follow`, with the attributes that callers can set as they are now."""
         return replace(
             self._followed,
@@ -177,7 +186,7 @@ class Fabric:
         san = following.with_columns(self._followed, columns, now, is_store_lost=is_store_lost)
         self._followed = san
 
-        graph_inputs = (san.nodes.testimonies, san.troubles, self._notes, self.windows)
+        graph_inputs = (san.nodes.reported_connections, san.troubles, self._notes, self.windows)
         are_causes_unchanged = graph_inputs == self._graph_inputs and not following.is_outdated(san)
         if are_causes_unchanged:
             if san.nodes is not nodes_before:  # a node can report the name of an array later than its paths
@@ -201,7 +210,7 @@ class Fabric:
     def graph(self, stored: Notes) -> Graph:
         """Return the SAN as it is with these notes."""
         san = self._followed
-        graph = build(san.nodes.testimonies.values(), stored, previous=san.graph)
+        graph = build(san.nodes.reported_connections.values(), stored, previous=san.graph)
         return replace(graph, clock_offsets=san.nodes.clock_offsets)
 
     def under(self, stored: tuple[Window, ...], now: float) -> Fabric:
@@ -268,7 +277,7 @@ class Fabric:
     @property
     def names(self) -> Names:
         """The names of LUNs and arrays."""
-        return self.snapshot.names
+        return self.san_state.names
 
     @property
     def own_names(self) -> Mapping[str, str]:
@@ -280,7 +289,7 @@ class Fabric:
 
         A title from outputs, such as `switch 1 of fabric A`, works too, but not `for_change`.
         """
-        return part_list.named(self.snapshot, name, for_change=for_change)
+        return part_list.named(self.san_state, name, for_change=for_change)
 
     def listing(self, *, for_people: bool = False, with_labels: bool = False) -> list[tuple[str, ...]]:
         """Return the rows of the table of all parts. States `for_people` can differ from the words of the API."""
@@ -386,7 +395,7 @@ class Fabric:
 
     def causes(self, now: float) -> CausesDocument:
         """Return the current causes, the worst first."""
-        san = self.snapshot
+        san = self.san_state
         # time stands still while newer reports cannot arrive, so that no cause is called final without them
         now = san.store_lost_at or self.pinned_at or now
         # the progress of windows is costly, and matters only for failures in the SAN
@@ -425,11 +434,11 @@ class Fabric:
 
     def unresolved(self, former: str) -> str | None:
         """Return `closed` or `no-longer-expected` for the id of a former cause, None if it is known to be repaired."""
-        return cause_list.ending_without_repair(self.snapshot, former)
+        return cause_list.ending_without_repair(self.san_state, former)
 
     def is_unmeasured(self, former: str) -> bool:
         """Return whether a former cause is a slow part that has not been measured to be as fast as its siblings."""
-        return cause_list.is_unmeasured(self.snapshot, CauseId.parse(former))
+        return cause_list.is_unmeasured(self.san_state, CauseId.parse(former))
 
     # Whether parts may be taken out
 
@@ -443,7 +452,7 @@ class Fabric:
 
     def effect(self, components: Iterable[str], *, partner_online: bool = False) -> Impact:
         """Return the `impact` without its summary, for a caller that adds to it. Raises NotFound."""
-        return verdict.effect(self.snapshot, components, partner_online=partner_online)
+        return verdict.effect(self.san_state, components, partner_online=partner_online)
 
     def reboots(self, parts: Sequence[Part]) -> Impact:
         """Return only what the nodes among these parts lack after a reboot, in an `Impact` without an answer."""
@@ -453,18 +462,18 @@ class Fabric:
     def summed_up(self, found: Impact) -> Impact:
         """Return an `effect` with its summary."""
         causes = self.causes(self._followed.followed_at).causes if found.repair_first else ()
-        return verdict.summed_up(self.snapshot, found, causes, self.planned.windows)
+        return verdict.summed_up(self.san_state, found, causes, self.planned.windows)
 
     def document(self, *, with_answers: bool = False) -> FabricDocument:
         """Return all parts with their states, and on request whether the paths allow taking each out alone."""
-        return verdict.document(self.snapshot, with_answers=with_answers)
+        return verdict.document(self.san_state, with_answers=with_answers)
 
     # Maintenance windows
 
     @property
     def planned(self) -> Planned:
         """The open maintenance windows with their progress."""
-        san = self.snapshot
+        san = self.san_state
         inputs = (san.maintenance, self.unknown, san.nodes.hosts, san.labels, san.stopped, san.expectations)
         self._planned = self._planned.renewed(inputs, lambda: window_list.planned(san))
         return self._planned.result
@@ -472,7 +481,7 @@ class Fabric:
     @property
     def rechecked(self) -> Planned:
         """The open maintenance windows, with a warning for each whose work is no longer safe."""
-        san = self.snapshot
+        san = self.san_state
         inputs: list[object] = [san.maintenance]  # a new object whenever the SAN changes
         if self._unsafe_windows.result:  # the last warnings name users and LUNs, which can change too
             inputs += [san.nodes.columns, san.labels]
@@ -491,11 +500,11 @@ class Fabric:
 
     def all_windows(self) -> list[MaintenanceWindow]:
         """Return the open maintenance windows, then the ended ones from the latest on. Raises Malformed."""
-        return window_list.all_windows(self.snapshot, self.planned.windows)
+        return window_list.all_windows(self.san_state, self.planned.windows)
 
     def completed(self, window: Window) -> Window:
         """Fill in a window before it starts: its parts in words, and the paths that must return."""
-        return window_list.completed(self.snapshot, window)
+        return window_list.completed(self.san_state, window)
 
     def as_if_open(self, components: Iterable[str], seconds: int, now: int) -> MaintenanceWindow:
         """Return the progress that a new window for these parts would have. Raises NotFound."""
@@ -505,7 +514,7 @@ class Fabric:
 
     def outlook(self, components: Iterable[str], seconds: int, now: int) -> tuple[tuple[str, ...], tuple[str, ...]]:
         """Return the ports that a window for these parts covers, and the warnings before its start."""
-        return window_list.ports_and_warnings(self.snapshot, self.as_if_open(components, seconds, now))
+        return window_list.ports_and_warnings(self.san_state, self.as_if_open(components, seconds, now))
 
     def quiet_seconds(self, found: MaintenanceWindow, now: float, ticks: float) -> float:
         """Return for how many seconds all paths of the open window `found` have been back, -1 while any is missing.
@@ -520,11 +529,11 @@ class Fabric:
 
     def guests(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return warnings about the guests that run or may run on the nodes among these parts, which are ids."""
-        return guest_moves.guest_warnings(self.snapshot, components)
+        return guest_moves.guest_warnings(self.san_state, components)
 
     def use_without_maps(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return warnings about what may use LUNs without a map on the nodes among these parts, which are ids."""
-        return tuple(guest_moves.use_without_maps(self.snapshot, components))
+        return tuple(guest_moves.use_without_maps(self.san_state, components))
 
     def destinations(
         self, nodes: Iterable[str], without: Sequence[Part] = (), *, only: Collection[str] = ()
@@ -533,7 +542,7 @@ class Fabric:
 
         `only` has the names of the guests, unless all are wanted.
         """
-        return guest_moves.destinations(self.snapshot, nodes, without, only)
+        return guest_moves.destinations(self.san_state, nodes, without, only)
 
     @property
     def is_partial(self) -> bool:
@@ -543,7 +552,7 @@ class Fabric:
     @property
     def blocking(self) -> Blocking | None:
         """The function that finds the stopped guests which need LUNs, None unless their configurations were read."""
-        return self.snapshot.blocking()
+        return self.san_state.blocking()
 
 
 def _faults_of_last_reports(graph: Graph, names: Names) -> dict[str, tuple[str, ...]]:

@@ -17,7 +17,14 @@ from pathfleet.core.report import proxmox
 from pathfleet.core.report.boot import AWAY_SECONDS
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.examination import mark, split
-from pathfleet.core.report.fabric import FabricReport, connections_of, digest, profiles_of, protocol_of, targets_of
+from pathfleet.core.report.fabric import (
+    FabricReport,
+    connections_of,
+    digest,
+    path_patterns_of,
+    protocol_of,
+    targets_of,
+)
 from pathfleet.core.report.report import NO_MAP, MapReport, Report
 from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.reasons import DoubtKind, NodeDoubt
@@ -242,8 +249,10 @@ class Column(Struct, frozen=True, dict=True):
     def targets(self, wwid: str) -> Iterator[str]:
         """Yield the target ports at which the node has or had a LUN."""
         if (report := self.published.fabric) and (wwids := self.counted_by(report)):
-            for profile in (profile for profile, luns in profiles_of(report, wwids) if wwid in luns):
-                yield from (port.name for port in targets_of(report, profile))
+            for path_pattern in (
+                path_pattern for path_pattern, luns in path_patterns_of(report, wwids) if wwid in luns
+            ):
+                yield from (port.name for port in targets_of(report, path_pattern))
 
     @cached_property
     def gap(self) -> str | None:

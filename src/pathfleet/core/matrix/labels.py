@@ -12,7 +12,7 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import FRIENDLY
 from pathfleet.core.matrix.leaving import plugin_luns
 from pathfleet.core.matrix.matrix import LunHead
-from pathfleet.core.report.fabric import FabricReport, numbers_of, profiles_of, targets_of
+from pathfleet.core.report.fabric import FabricReport, numbers_of, path_patterns_of, targets_of
 from pathfleet.core.report.notes import Notes
 from pathfleet.core.report.users import GROUP, GUEST, POOL, User, guest_word
 
@@ -146,8 +146,8 @@ def _arrays(report: FabricReport, wwids: tuple[str, ...], notes: Notes, vendors:
     If WWIDs begin with random digits, nodes publish the `vendors` of only some LUNs.
     """
     behind, found = defaultdict[frozenset[str], list[str]](list), dict[str, str]()
-    for profile, luns in profiles_of(report, wwids):
-        behind[frozenset(port.name for port in targets_of(report, profile))] += luns
+    for path_pattern, luns in path_patterns_of(report, wwids):
+        behind[frozenset(port.name for port in targets_of(report, path_pattern))] += luns
     for ports, of_ports in behind.items():
         if named := notes.arrays_of(ports) & notes.names.keys():
             found |= dict.fromkeys(of_ports, notes.names[min(named)])

@@ -1,8 +1,8 @@
 """The node key `pathfleet-fabric`: a node's ports, its connections, and how each LUN fares over them.
 
-`profiles` has one letter for each connection: `u` usable, `s` standby, `m` marginal, `d` down, `g` gone, `r` returning
-after a repair, `-` no path, or one of `REFUSED`. LUNs that fare alike share a profile. `luns` counts them in the order
-of their WWIDs. Readers take a letter that they do not know for a failed path.
+`profiles` has the path patterns, with one letter for each connection: `u` usable, `s` standby, `m` marginal, `d` down,
+`g` gone, `r` returning after a repair, `-` no path, or one of `REFUSED`. LUNs that fare alike share a pattern. `luns`
+counts them in the order of their WWIDs. Readers take a letter that they do not know for a failed path.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ STALL_SECONDS: Final = 30
 INITIATORS, TARGETS, NEXUSES = 64, 1024, 4096
 OUTAGES, DISKS = 128, 256
 
-#: Stands for the profile of LUNs that found no room.
+#: Stands for the path pattern of LUNs that found no room.
 _CUT = -1
 _ENVELOPE_BYTES = 32
 _RUN: Final = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")
@@ -216,11 +216,11 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
 
     `unsteady`: a stored report can have it, but `outages` has replaced it.
     `of`: digest of the WWIDs that `luns` counts.
-    `cut`: LUNs without a profile, for want of room. `watched`: `outages` is complete from this time on. It is None
+    `cut`: LUNs without a pattern, for want of room. `watched`: `outages` is complete from this time on. It is None
     from an agent that reports neither `outages` nor `bare` nor `omitted`.
 
     `even`: connections that are measured as fast as their siblings. `pauses`: for each connection, the seconds that
-    its I/O waits when it drops. `last`: the last profiles of LUNs that cannot be read now, each with their marks.
+    its I/O waits when it drops. `last`: the last path patterns of LUNs that cannot be read now, each with their marks.
 
     `stalled`: connections on which I/O stands still. `waiting`: the marks of its LUNs. `silent`: connections whose
     disks answer no command. `numbers`: the LUN numbers, as `numbers_text` writes them.
@@ -305,15 +305,15 @@ def content(
     limit: int,
     further: Content | None = None,
 ) -> Content:
-    """Return the value's content below `limit` bytes; `luns` has the profile of each WWID.
+    """Return the value's content below `limit` bytes; `luns` has the path pattern of each WWID.
 
-    Where room is short, the most common profiles are kept. `further`: other fields of the report.
+    Where room is short, the most common path patterns are kept. `further`: other fields of the report.
     """
     wwids = sorted(luns)
     by_frequency = sorted(Counter(luns.values()).items(), key=lambda item: (-item[1], item[0]))
-    kept = [profile for profile, _ in by_frequency]
+    kept = [path_pattern for path_pattern, _ in by_frequency]
     while True:
-        places = {profile: place for place, profile in enumerate(kept)}
+        places = {path_pattern: place for place, path_pattern in enumerate(kept)}
         runs = [(place, len([*run])) for place, run in groupby(places.get(luns[wwid], _CUT) for wwid in wwids)]
         body: Content = {"initiators": initiators, "targets": targets, "nexuses": nexuses, "profiles": kept}
         body |= {"luns": runs, "of": digest(wwids), **(further or {})}
@@ -361,7 +361,7 @@ def decode(value: bytes) -> FabricReport:
     ports = (len(found.initiators), len(found.targets))
     if any(initiator >= ports[0] or target >= ports[1] for initiator, target, _ in found.nexuses):
         raise Malformed(f"`{KEY}` names a port that it does not have")
-    if any(len(profile) != len(found.nexuses) for profile in (*found.profiles, *dict(found.last))):
+    if any(len(path_pattern) != len(found.nexuses) for path_pattern in (*found.profiles, *dict(found.last))):
         raise Malformed(f"`{KEY}` has a profile that does not fit its connections")
     if any(not _CUT <= place < len(found.profiles) for place, _ in found.luns):
         raise Malformed(f"`{KEY}` names a profile that it does not have")
@@ -386,21 +386,21 @@ def connections_of(report: FabricReport) -> Iterator[ReportedConnection]:
     """Yield the connections of a node with the state of their LUNs."""
     for place, (initiator, target, session) in enumerate(report.nexuses):
         luns = Counter[str]()
-        for profile, count in report.luns:
-            if profile != _CUT:
-                luns[report.profiles[profile][place]] += count
+        for pattern_number, count in report.luns:
+            if pattern_number != _CUT:
+                luns[report.profiles[pattern_number][place]] += count
         usable, there = sum(luns[letter] for letter in USABLE), luns.total() - luns[NO_PATH]
         yield ReportedConnection(report.initiators[initiator], report.targets[target], session, there, usable)
 
 
-def targets_of(report: FabricReport, profile: str) -> list[Target]:
-    """Return the target port of each path in a profile."""
-    over = zip(report.nexuses, profile, strict=True)
+def targets_of(report: FabricReport, path_pattern: str) -> list[Target]:
+    """Return the target port of each path in a path pattern."""
+    over = zip(report.nexuses, path_pattern, strict=True)
     return [report.targets[target] for (_, target, _), letter in over if letter != NO_PATH]
 
 
-def profiles_of(report: FabricReport, wwids: Sequence[str]) -> list[tuple[str, tuple[str, ...]]]:
-    """Return each profile with its LUNs; `wwids` are those that `of` is the digest of."""
+def path_patterns_of(report: FabricReport, wwids: Sequence[str]) -> list[tuple[str, tuple[str, ...]]]:
+    """Return each path pattern with its LUNs; `wwids` are those that `of` is the digest of."""
     found: dict[int, list[str]] = {}
     start = 0
     for place, count in report.luns:

@@ -16,7 +16,7 @@ from pathfleet.core.view.view import View
 
 def readiness_for(view: View, node: str, number: str, now: float) -> NodeReadiness:
     """Return whether a node reaches the LUNs of the guest with this ID."""
-    san = view.fabric.snapshot
+    san = view.fabric.san_state
     arriving = Whereabouts(view.matrix.columns, view.fabric.stopped).arriving(number, node)
     doubts = node_lacks.doubts(san, node) if arriving else ["Proxmox VE has no guest with this ID"]
     if doubts or arriving is None:

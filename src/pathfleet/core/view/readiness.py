@@ -31,7 +31,7 @@ _DEAD_PORTS: Final = (logins.login_without_session.code, network.bond_member_dow
 
 def readiness(view: View, node: str, now: float, steady_seconds: int = STEADY_SECONDS) -> NodeReadiness:
     """Return whether a member of the cluster can take guests, with all that it lacks."""
-    san = view.fabric.snapshot
+    san = view.fabric.san_state
     of_cluster = (*view.findings(now).problems, *view.current_advice(compared.luns_only_on_peers, now))
     problems = tuple(problem for problem in of_cluster if node in problem.nodes)
 
@@ -64,7 +64,7 @@ def _lacks_by(problem: Problem, node: str, view: View) -> Iterator[Lack]:
     """Yield the LUNs or pairs of ports that a problem stands for, or else its title."""
     luns = problem.luns
     if problem.code == compared.luns_only_on_peers.code:
-        named = node_lacks.luns_text(view.fabric.snapshot, luns)
+        named = node_lacks.luns_text(view.fabric.san_state, luns)
         yield Lack("peers", f"other nodes have {named}, but {node} does not", luns)
         return
     if problem.code not in _FEWER_PATHS:

@@ -106,7 +106,7 @@ class NodeCheck:
                 continue
             others = [peer for peer in peers if peer not in nodes]
             if self._san.names.is_error((peer, luns) for peer in others):
-                named = node_lacks.luns_text(self._san.snapshot, tuple(sorted(luns)))
+                named = node_lacks.luns_text(self._san.san_state, tuple(sorted(luns)))
                 command = f"pathfleet ready {argument(others[0], 'NODE')}"
                 way_out = f"repair what `{command}` names, or first start a window for {listed(others)}"
                 yield Obstacle("no", f"{listed(others)} cannot use {named}; {way_out}")
@@ -114,7 +114,7 @@ class NodeCheck:
     @cached_property
     def _lost_luns(self) -> dict[str, frozenset[str]]:
         """The LUNs that reporting nodes cannot use. A silent node is a doubt of the paths instead."""
-        san = self._san.snapshot
+        san = self._san.san_state
         lost = {}
         for node, cells in self._view.noticed.cells.items():
             if all(cell.state in (State.OPTIMAL, State.DEGRADED) for cell in cells.values()):

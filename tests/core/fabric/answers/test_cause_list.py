@@ -108,6 +108,6 @@ def test_each_array_is_named_as_soon_as_a_node_reports_its_model():
 def test_flapping_parts_are_compared_again_when_a_clock_turns_out_to_differ(flapping_nodes, clock_offset, is_outdated):
     outages = tuple(Outage((0, 1), NOW - ago, NOW - ago + 5, unlinked=True) for ago in (900, 600, 300))
     flapping = [column(name, reported={"outages": outages}) for name in flapping_nodes]
-    san = followed(*flapping, column("n3"), column("n4"), column("n5")).snapshot
+    san = followed(*flapping, column("n3"), column("n4"), column("n5")).san_state
     columns = san.nodes.columns | by_name(column("n3", reported={"time": NOW + clock_offset}))
     assert following.is_outdated(following.with_columns(san, columns, NOW, is_store_lost=False)) == is_outdated

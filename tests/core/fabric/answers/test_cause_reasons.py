@@ -47,9 +47,9 @@ def node(*texts, number=1, age=0, session="down", link="up", first_lun=None, is_
         for net, state in ((1, link), (2, "up"))
     )
     targets = tuple(Target(portal, NQN) if is_nvme else Target(f"{IQN}@{portal}", IQN) for portal in (A, B))
-    profile = session[0] + "u"
+    pattern = session[0] + "u"
     report = FabricReport(
-        NOW, ports, targets, ((0, 0, session), (1, 1, "up")), profiles=(first_lun or profile, profile),
+        NOW, ports, targets, ((0, 0, session), (1, 1, "up")), profiles=(first_lun or pattern, pattern),
         luns=((0, 1), (1, len(WWIDS) - 1)), of=digest(WWIDS), watched=0, **more,
     )  # fmt: skip
     tally = Tally()

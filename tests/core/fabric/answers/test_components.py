@@ -47,8 +47,8 @@ def test_a_blamed_part_has_the_state_of_its_worst_cause(kind, states, shown):
 
 
 def test_a_missing_login_is_not_held_against_hardware():
-    testimony = node("n1", fc(groups=(1,)), {"lun": "gu"})
-    graph = build([replace(testimony, report=replace(testimony.report, nexuses=((0, 0, "gone"), (1, 1, "up"))))])
+    reported = node("n1", fc(groups=(1,)), {"lun": "gu"})
+    graph = build([replace(reported, report=replace(reported.report, nexuses=((0, 0, "gone"), (1, 1, "up"))))])
     table = rows(replace(graph, luns=(replace(graph.luns[0], untried=1),)))
     assert (table["array:array"][0], table["node:n1"][0]) == ("up", "partly")
 

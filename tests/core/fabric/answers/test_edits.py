@@ -177,8 +177,8 @@ def test_a_name_that_stands_for_another_lun_too_asks():
     ],
 )
 def test_a_replacement_covers_all_outages_so_far(connection, start, replaced_at):
-    testimony = node("n1", fc(), outages=(Outage((connection,), start, start + 1),))
-    graph = build([replace(testimony, report=replace(testimony.report, time=start + 1))])
+    reported = node("n1", fc(), outages=(Outage((connection,), start, start + 1),))
+    graph = build([replace(reported, report=replace(reported.report, time=start + 1))])
     assert edits.replaced(graph, PORT_A, NOW).replaced == {PORT_A: replaced_at}
 
 

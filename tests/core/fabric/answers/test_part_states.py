@@ -7,7 +7,7 @@ from tests.core.tables import table
 
 
 @table(
-    ("profiles", "part", "expected"),
+    ("patterns", "part", "expected"),
     {
         "healthy": (["uuuu", "uuuu"], PORT, ("up", "up")),
         "a port without a link": (["XXuu", "uuuu"], PORT, ("down", "down")),
@@ -20,6 +20,6 @@ from tests.core.tables import table
         "a node without any path still runs": (["xxxx", "uuuu"], "node:n1", ("down", "online, no path")),
     },
 )
-def test_a_part_has_the_state_of_its_own_hardware(profiles, part, expected):
-    graph = san(*profiles)
+def test_a_part_has_the_state_of_its_own_hardware(patterns, part, expected):
+    graph = san(*patterns)
     assert part_state(graph.parts[part], graph, causes(graph, NOW)) == expected

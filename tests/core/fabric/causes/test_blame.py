@@ -69,11 +69,11 @@ class Cluster:
     def graph(self):
         nodes = []
         for name in NODES:
-            testimony = node(name, self.cabling, outages=tuple(self.outages[name]), watched=self.watched[name])
+            reported = node(name, self.cabling, outages=tuple(self.outages[name]), watched=self.watched[name])
             if name in self.silent_since:
-                last_report = replace(testimony.report, time=self.silent_since[name])
-                testimony = replace(testimony, report=last_report, current=False)
-            nodes.append(testimony)
+                last_report = replace(reported.report, time=self.silent_since[name])
+                reported = replace(reported, report=last_report, current=False)
+            nodes.append(reported)
         graph = build(nodes)
         return replace(graph, clock_offsets=self.offsets, notes=replace(graph.notes, replaced=self.replaced))
 

@@ -124,7 +124,7 @@ def test_many_single_connections_are_said_to_have_nothing_in_common() -> None:
 
 def test_a_node_that_does_not_answer_is_no_witness_and_moves_no_letter() -> None:
     san = San(topology("demo"), [Fault("break", "pve1-hba0")])
-    known = [*san.testimonies()]
+    known = [*san.reported_connections()]
     silent = [replace(each, current=each.node != "pve1") for each in known]
     assert build(silent).fabric_of == build(known).fabric_of
     assert watch.follow(None, build(silent), 1.0).causes == ()
@@ -159,7 +159,7 @@ def test_a_cause_that_a_larger_one_hid_began_before_it() -> None:
 
 
 def test_a_cause_on_a_node_that_did_not_report_keeps_its_beginning() -> None:
-    known = [*San(topology("demo"), [Fault("break", "pve1-hba0")]).testimonies()]
+    known = [*San(topology("demo"), [Fault("break", "pve1-hba0")]).reported_connections()]
     silent = [replace(each, current=False) for each in known]
     found = watch.follow(watch.Seen(), build(known), 5)
     found = watch.follow(found, build(silent), 9)
@@ -176,9 +176,9 @@ def test_what_is_left_after_a_repair_has_not_settled_while_paths_return() -> Non
 
 def test_no_lun_is_blamed_while_its_paths_return_after_a_repair() -> None:
     san = San(topology("demo"), [Fault("unavailable", "array1-ct0", lun.name) for lun in topology("demo").luns])
-    known = [*san.testimonies()]
+    known = [*san.reported_connections()]
     assert watch.follow(None, build(known), 1.0).causes
-    letters = [tuple(profile.replace("d", "r") for profile in each.report.profiles) for each in known]
+    letters = [tuple(pattern.replace("d", "r") for pattern in each.report.profiles) for each in known]
     returning = [
         replace(each, report=replace(each.report, profiles=of)) for each, of in zip(known, letters, strict=True)
     ]

@@ -113,15 +113,15 @@ def test_what_depends_on_a_part_decides_the_severity(graph, severity, effect):
 
 
 @table(
-    "profiles, lost",
+    "patterns, lost",
     {
         "unmapped over its other connections": (("XXdd",), ""),
         "in standby over its other connections": (("XXbb",), "LUN db on n1 has no path"),
         "unmapped only on another node": (("XX--", "dddd"), "LUN db on n1 has no path"),
     },
 )
-def test_whether_a_port_is_why_a_lun_has_no_path(profiles, lost):
-    (port,) = (cause for cause in shown(san(*profiles)) if cause.id == PORT)
+def test_whether_a_port_is_why_a_lun_has_no_path(patterns, lost):
+    (port,) = (cause for cause in shown(san(*patterns)) if cause.id == PORT)
     assert port.lost == lost
 
 

@@ -31,7 +31,7 @@ def test_the_worst_cause_comes_first():
 
 
 @pytest.mark.parametrize(
-    ("profile", "fate"),
+    ("pattern", "fate"),
     [
         ("xuuu", "fewer-paths"),
         ("xu--", "last-path"),
@@ -41,8 +41,8 @@ def test_the_worst_cause_comes_first():
         ("mmuu", "unsteady"),
     ],
 )
-def test_a_guest_shares_the_fate_of_its_lun(profile, fate):
-    (cause,) = shown(san(profile), WITH_VM)
+def test_a_guest_shares_the_fate_of_its_lun(pattern, fate):
+    (cause,) = shown(san(pattern), WITH_VM)
     assert [user.effect for user in cause.users] == [fate]
 
 
@@ -80,9 +80,9 @@ def test_the_ports_of_a_part(part, expected):
     assert ports(graph.parts[part], graph) == expected
 
 
-@table("profile, name", {"the part failed": ("xuxu", "left"), "only a LUN fails there": ("dudu", None)})
-def test_a_new_cause_has_the_name_of_its_failed_part(profile, name):
-    (cause,) = shown(san(profile), replace(NAMES, own={CONTROLLER: "left"}))
+@table("pattern, name", {"the part failed": ("xuxu", "left"), "only a LUN fails there": ("dudu", None)})
+def test_a_new_cause_has_the_name_of_its_failed_part(pattern, name):
+    (cause,) = shown(san(pattern), replace(NAMES, own={CONTROLLER: "left"}))
     assert (cause.name, cause.since, cause.settled) == (name, NOW, False)
 
 

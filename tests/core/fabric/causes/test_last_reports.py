@@ -9,10 +9,10 @@ from tests.core.fabric.reports import NOW
 from tests.core.tables import table
 
 
-def failed(name, profile, since):
+def failed(name, pattern, since):
     """Return a node with an outage. Only n1 has reported after NOW."""
-    over = tuple(place for place, letter in enumerate(profile) if letter != "u")
-    return host(name, profile, current=name == "n1", outages=(Outage(over, since),) if over else ())
+    over = tuple(place for place, letter in enumerate(pattern) if letter != "u")
+    return host(name, pattern, current=name == "n1", outages=(Outage(over, since),) if over else ())
 
 
 @table(
@@ -32,7 +32,7 @@ def failed(name, profile, since):
     },
 )
 def test_the_cause_beside_silent_nodes(own, seconds, silent, expected):
-    others = [failed(f"n{number}", profile, NOW - 100) for number, profile in enumerate(silent, 2)]
+    others = [failed(f"n{number}", pattern, NOW - 100) for number, pattern in enumerate(silent, 2)]
     assert ids(build([failed("n1", own, NOW + seconds), *others])) == expected
 
 

@@ -6,7 +6,7 @@ from tests.core.tables import table
 
 
 @table(
-    "profiles, expected",
+    "patterns, expected",
     {
         "unmapped everywhere": (("dddd", "dddd"), ["lun:db"]),
         "unmapped from a node": (("dddd", "uuuu"), ["lun:db@node:n1"]),
@@ -20,18 +20,18 @@ from tests.core.tables import table
         "the active controller is returning": (("rbrb",), []),
     },
 )
-def test_the_place_of_the_failure(profiles, expected):
-    assert ids(san(*profiles)) == expected
+def test_the_place_of_the_failure(patterns, expected):
+    assert ids(san(*patterns)) == expected
 
 
 @table(
-    "profile, states",
+    "pattern, states",
     {
         "each failed path has one": ("autu", ("transitioning", "unavailable")),
         "one failed path has none": ("audu", ()),
         "only another LUN has one": ("dudu/aaaa", ()),
     },
 )
-def test_the_alua_state_is_named_only_if_it_explains_all(profile, states):
-    (cause,) = (cause for cause in causes(san(profile)) if "db" in cause.luns)
+def test_the_alua_state_is_named_only_if_it_explains_all(pattern, states):
+    (cause,) = (cause for cause in causes(san(pattern)) if "db" in cause.luns)
     assert cause.access == states

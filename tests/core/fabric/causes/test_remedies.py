@@ -108,11 +108,11 @@ def test_a_step_is_advised_only_where_it_helps(step):
 
 
 @table(
-    "profile",
+    "pattern",
     {"disk is gone": "guuu", "one path": "duuu", "marginal port": "mmuu", "unmapped at a controller": "dudu"},
 )
-def test_an_audit_advises_neither_pathfleet_nor_to_remove_a_working_lun(profile):
-    (cause,) = shown(san(profile), replace(NAMES, has_agents=False))
+def test_an_audit_advises_neither_pathfleet_nor_to_remove_a_working_lun(pattern):
+    (cause,) = shown(san(pattern), replace(NAMES, has_agents=False))
     assert "pathfleet" not in cause.remedy
     assert "multipath -f" not in cause.remedy
 

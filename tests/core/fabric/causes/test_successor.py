@@ -22,7 +22,7 @@ HIDDEN, ARRAY = Fault("unmap", "pve1", "vm1"), Fault("break", "array1")
 def became(before: Fault, *now: Fault, silent: str = "") -> str | None:
     """Return the successor of a cause: `same`, the kind of another one, or None if it is over."""
     (cause,) = causes(San(topology("demo"), [before]).graph())
-    told = San(topology("demo"), now).testimonies()
+    told = San(topology("demo"), now).reported_connections()
     graph = build(replace(each, current=each.node != silent) for each in told)
     found = successor(cause.id, causes(graph), graph)
     return "same" if found == cause.id else found and found.partition(":")[0]
@@ -96,16 +96,16 @@ def test_what_follows_a_cause(former, graph, expected):
     assert successor(former, causes(graph), graph) == expected
 
 
-def columns(profiles):
-    """Return a node for each profile. One that ends in `?` is offline."""
-    for number, profile in enumerate(profiles.split()):
-        letters = profile.rstrip("?")
+def columns(patterns):
+    """Return a node for each pattern. One that ends in `?` is offline."""
+    for number, pattern in enumerate(patterns.split()):
+        letters = pattern.rstrip("?")
         reported = {"nexuses": host("", letters).report.nexuses}
-        yield column(f"n{number}", {"db": letters.replace("x", "d")}, reported=reported, online=letters == profile)
+        yield column(f"n{number}", {"db": letters.replace("x", "d")}, reported=reported, online=letters == pattern)
 
 
 @table(
-    "profiles, expected",
+    "patterns, expected",
     {
         "repaired": ("uuuu uuuu uuuu uuuu uuuu", None),
         "one is repaired": ("uuuu xuuu xuuu duuu uuuu", None),
@@ -117,10 +117,10 @@ def columns(profiles):
         "their nodes are removed": ("", None),
     },
 )
-def test_scattered_failures_last_until_one_is_repaired(profiles, expected):
+def test_scattered_failures_last_until_one_is_repaired(patterns, expected):
     fabric = followed(*columns("xuuu xuuu xuuu duuu uuuu"))
     assert [cause.id for cause in fabric.causes(NOW).causes] == ["scattered:A"]
-    fabric.follow(by_name(*columns(profiles)), NOW + 1)
+    fabric.follow(by_name(*columns(patterns)), NOW + 1)
     assert fabric.successor("scattered:A") == expected
 
 

@@ -15,8 +15,8 @@ def flaps(*places, unlinked=False):
     return tuple(Outage(places, NOW - ago, NOW - ago + 1, unlinked) for ago in (30, 20, 10))
 
 
-def two_nodes(pairs, profile):
-    return build(host(name, profile, pairs=pairs) for name in ("n1", "n2"))
+def two_nodes(pairs, pattern):
+    return build(host(name, pattern, pairs=pairs) for name in ("n1", "n2"))
 
 
 TITLES = {

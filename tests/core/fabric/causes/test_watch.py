@@ -47,7 +47,7 @@ def test_a_silent_node_has_a_start_unless_it_was_silent_before_the_watch():
 
 
 @table(
-    "profiles, expected",
+    "patterns, expected",
     {
         "its other controller fails": (("dudu", "dxdx", "dxdx"), f"lun:db@{CONTROLLER}"),
         "it was never seen to work": (("dxdx",), "lun:db"),
@@ -56,8 +56,8 @@ def test_a_silent_node_has_a_start_unless_it_was_silent_before_the_watch():
         "only one path has an ALUA state": (("axdx",), "lun:db"),
     },
 )
-def test_a_lun_is_not_called_unmapped_where_it_last_worked(profiles, expected):
-    assert [cause.id for cause in after(*map(san, profiles)).causes if cause.luns] == [expected]
+def test_a_lun_is_not_called_unmapped_where_it_last_worked(patterns, expected):
+    assert [cause.id for cause in after(*map(san, patterns)).causes if cause.luns] == [expected]
 
 
 def test_failed_parts_come_before_unsteady_ones_and_large_before_small():

@@ -1,4 +1,4 @@
-"""The last report of a silent node. Its profile has two paths in fabric A, and then two in fabric B."""
+"""The last report of a silent node. Its pattern has two paths in fabric A, and then two in fabric B."""
 
 import pytest
 from msgspec.structs import replace
@@ -19,7 +19,7 @@ WITH_GUEST = Users(users=(User(GUEST, "VM 100", frozenset({"lun"})),))
 
 
 @pytest.mark.parametrize(
-    ("profile", "users", "needed"),
+    ("pattern", "users", "needed"),
     [
         ("uuuu", WITH_GUEST, set()),
         ("uudd", WITH_GUEST, {"fabric:A"}),
@@ -28,14 +28,14 @@ WITH_GUEST = Users(users=(User(GUEST, "VM 100", frozenset({"lun"})),))
         ("uudd", Users(), set()),
     ],
 )
-def test_a_node_in_maintenance_needs_the_last_paths_of_luns_that_may_be_in_use(profile, users, needed):
-    testimony = replace(node("pve1", fc(), {"lun": profile}), current=False)
-    reported = host("pve1", is_silent=True, maps={}, users=users)
-    graph = build([testimony])
+def test_a_node_in_maintenance_needs_the_last_paths_of_luns_that_may_be_in_use(pattern, users, needed):
+    reported = replace(node("pve1", fc(), {"lun": pattern}), current=False)
+    last_host = host("pve1", is_silent=True, maps={}, users=users)
+    graph = build([reported])
     graph = replace(graph, held=((1, graph.parts["node:pve1"]),))
     fabrics = [graph.parts["fabric:A"], graph.parts["fabric:B"]]
-    assert LastKnown(graph, [(testimony, reported, {})], (), NOW).refusals(fabrics) == dict.fromkeys(needed, "no")
-    assert SilentNodeLuns(graph, [reported], ()).endangering(fabrics) == needed
+    assert LastKnown(graph, [(reported, last_host, {})], (), NOW).refusals(fabrics) == dict.fromkeys(needed, "no")
+    assert SilentNodeLuns(graph, [last_host], ()).endangering(fabrics) == needed
 
 
 MOUNTED_DISK = (BareDisk("sda", 0, users=("/srv",)),)
@@ -51,14 +51,14 @@ MOUNTED_DISK = (BareDisk("sda", 0, users=("/srv",)),)
         "a disk without a map": (silent(node("n1", fc(), {}, bare=MOUNTED_DISK)), {}, True),
         "a current report counts elsewhere": (n1("uudd", bare=MOUNTED_DISK), {}, False),
         "an unreadable map": (node("n1", fc(), {}, last=(("uudd", mark("lun")),)), {}, True),
-        "a profile of any map": (node("n1", fc(), {}, last=(("uudd", ""),)), {}, True),
-        "a profile of a retired LUN": (node("n1", fc(), {}, last=(("uudd", mark("retired")),)), {}, False),
+        "a pattern of any map": (node("n1", fc(), {}, last=(("uudd", ""),)), {}, True),
+        "a pattern of a retired LUN": (node("n1", fc(), {}, last=(("uudd", mark("retired")),)), {}, False),
         "a LUN without a map": (
             node("n1", fc(), {}, last=(("uudd", ""),)),
             {"maps": {"lun": MapReport(NO_MAP, 0, 0)}},
             False,
         ),
-        "no profile and one fabric": (node("n1", fc()[:2], {}), {"is_silent": True}, True),
+        "no pattern and one fabric": (node("n1", fc()[:2], {}), {"is_silent": True}, True),
         "the same with a working multipathd": (node("n1", fc()[:2], {}), {}, False),
         "the same with unnamed paths": (
             node("n1", fc()[:2], {}, omitted=(Omission("unnamed", 1),)),

@@ -1,4 +1,4 @@
-"""What a LUN loses with a part. Its profile has two paths in fabric A, and then two in fabric B."""
+"""What a LUN loses with a part. Its pattern has two paths in fabric A, and then two in fabric B."""
 
 import pytest
 
@@ -9,7 +9,7 @@ EFFECTS = ("lost", "standby", "unsteady", "pathless", "single", "reduced", "leav
 
 
 @pytest.mark.parametrize(
-    ("profile", "part", "answer", "effects", "reason"),
+    ("pattern", "part", "answer", "effects", "reason"),
     [
         ("uuuu", "array-port:array-a1", "yes", ["reduced"], "share no component"),
         ("uuuu", "node:pve1", "yes", ["leaving"], "first move or stop"),
@@ -25,8 +25,8 @@ EFFECTS = ("lost", "standby", "unsteady", "pathless", "single", "reduced", "leav
         ("ddbb", "fabric:A", "no", ["pathless"], "no path already"),
     ],
 )
-def test_the_remaining_paths_decide(profile, part, answer, effects, reason):
-    impact = asked([node("pve1", fc(), {"lun": profile})], part)
+def test_the_remaining_paths_decide(pattern, part, answer, effects, reason):
+    impact = asked([node("pve1", fc(), {"lun": pattern})], part)
     assert impact.answer == answer
     assert [effect for effect in EFFECTS if getattr(impact, effect)] == effects
     assert reason in impact.reason

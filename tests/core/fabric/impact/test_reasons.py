@@ -180,7 +180,7 @@ def test_a_weakened_bond_is_no_single_point_beside_another_cable():
 
 
 @table(
-    ("profile", "failed", "fields", "helps"),
+    ("pattern", "failed", "fields", "helps"),
     {
         "the spare": ("uudd", "fabric:B", {}, True),
         "the part itself": ("dduu", "fabric:A", {}, False),
@@ -193,14 +193,14 @@ def test_a_weakened_bond_is_no_single_point_beside_another_cable():
         "hanging paths": ("uuuu", "fabric:B", {"id": "stalled:fabric:B"}, True),
     },
 )
-def test_repair_first_what_gives_paths_back(profile, failed, fields, helps):
-    graph = build([n1(profile)])
+def test_repair_first_what_gives_paths_back(pattern, failed, fields, helps):
+    graph = build([n1(pattern)])
     cause = replace(Cause(failed, "fabric", "down", graph.parts[failed].through), **fields)
     assert bool(impact(graph, [graph.parts["fabric:A"]], [cause]).repair_first) == helps
 
 
 @pytest.mark.parametrize(
-    ("profile", "pauses", "pause"),
+    ("pattern", "pauses", "pause"),
     [
         ("uuuu", (5, 7, 9, None), 7),
         ("uduu", (5, 7, 9, 9), 5),
@@ -208,8 +208,8 @@ def test_repair_first_what_gives_paths_back(profile, failed, fields, helps):
         ("uudd", (5, 5, 5, 5), None),
     ],
 )
-def test_io_pauses_for_the_slowest_path_that_goes(profile, pauses, pause):
-    assert asked([n1(profile, pauses=pauses)], "fabric:A").pause == pause
+def test_io_pauses_for_the_slowest_path_that_goes(pattern, pauses, pause):
+    assert asked([n1(pattern, pauses=pauses)], "fabric:A").pause == pause
 
 
 @table(
@@ -231,11 +231,11 @@ def test_the_answer_says_what_hosts_cannot_see(report, part, limits):
 
 
 @pytest.mark.parametrize(
-    ("profile", "effect", "stopped"), [("uudd", "no-path", 1), ("uuss", "standby", 0), ("uuuu", "no-spare", 0)]
+    ("pattern", "effect", "stopped"), [("uudd", "no-path", 1), ("uuss", "standby", 0), ("uuuu", "no-spare", 0)]
 )
-def test_guests_share_the_fate_of_their_luns(profile, effect, stopped):
+def test_guests_share_the_fate_of_their_luns(pattern, effect, stopped):
     def blocked(places):
         return Blocked(tuple(AffectedUser(name, GUEST, "VM 200", "no-path") for name, _luns in places))
 
-    result = with_users(asked([n1(profile)], "fabric:A"), {"n1": Users(users=(VM,))}, blocked)
+    result = with_users(asked([n1(pattern)], "fabric:A"), {"n1": Users(users=(VM,))}, blocked)
     assert ([user.effect for user in result.users], len(result.stopped)) == ([effect], stopped)

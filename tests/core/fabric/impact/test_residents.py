@@ -75,7 +75,7 @@ def test_a_guest_that_loses_only_a_spare_is_mentioned():
 
 
 @table(
-    ("profile", "fields", "cut_off"),
+    ("pattern", "fields", "cut_off"),
     {
         "the spare is down": ("uuuu", {}, {"n1"}),
         "it comes and goes": ("uuuu", {"state": "unsteady"}, set()),
@@ -83,8 +83,8 @@ def test_a_guest_that_loses_only_a_spare_is_mentioned():
         "the window takes none of its paths": ("--uu", {}, set()),
     },
 )
-def test_a_failure_that_others_see_also_hits_the_silent_node(profile, fields, cut_off):
-    graph = in_maintenance([silent(n1(profile))], "node:n1", "fabric:A")
+def test_a_failure_that_others_see_also_hits_the_silent_node(pattern, fields, cut_off):
+    graph = in_maintenance([silent(n1(pattern))], "node:n1", "fabric:A")
     spare = graph.parts["fabric:B"]
     cause = replace(Cause(spare.id, spare.kind, "down", spare.through, spare), **fields)
     assert SilentNodeLuns(graph, [host(users=RUNNING)], [cause]).cut_off() == cut_off

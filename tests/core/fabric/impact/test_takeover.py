@@ -9,7 +9,7 @@ from tests.core.tables import table
 
 
 @pytest.mark.parametrize(
-    ("profile", "part", "partners"),
+    ("pattern", "part", "partners"),
     [
         ("uuuu", "fabric:A", ["fabric:B"]),
         ("uuuu", "host-port:pve1/a", ["host-port:pve1/b"]),
@@ -19,8 +19,8 @@ from tests.core.tables import table
         ("uuuu", "node:pve1", []),
     ],
 )
-def test_the_parts_with_the_remaining_active_paths_take_over(profile, part, partners):
-    graph = build([node("pve1", fc(), {"lun": profile})])
+def test_the_parts_with_the_remaining_active_paths_take_over(pattern, part, partners):
+    graph = build([node("pve1", fc(), {"lun": pattern})])
     assert [partner.id for partner in takeover(graph, [graph.parts[part]], ()).through] == partners
 
 

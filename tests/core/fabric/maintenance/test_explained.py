@@ -131,7 +131,7 @@ def test_a_node_in_maintenance_need_not_report(kind, name, cut_off, seconds, sev
 
 
 @pytest.mark.parametrize(
-    ("part", "profile", "effects"),
+    ("part", "pattern", "effects"),
     [
         ("fabric:A", "rruu", ["fewer-paths"]),
         ("fabric:A", "ddmu", []),
@@ -139,8 +139,8 @@ def test_a_node_in_maintenance_need_not_report(kind, name, cut_off, seconds, sev
         ("node:n1", "dddd", ["no-path"]),
     ],
 )
-def test_the_state_of_a_lun_is_planned_if_it_has_no_other_fault(part, profile, effects):
-    now = node("n1", fc(), {"healthy": "uuuu", "marginal": "dumu", "lun": profile})
+def test_the_state_of_a_lun_is_planned_if_it_has_no_other_fault(part, pattern, effects):
+    now = node("n1", fc(), {"healthy": "uuuu", "marginal": "dumu", "lun": pattern})
     planned = Maintenance([started([n1()], part)], build([now]), NOW).planned(NAMES, ["n1"], ())
     assert [cells.effect for cells in planned.cells] == effects
 

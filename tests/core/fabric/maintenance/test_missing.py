@@ -179,9 +179,9 @@ def test_the_counts_of_maps_show_paths_without_a_connection(part, report, fields
     assert sum(missing.paths for missing in state.missing) == expected - back
 
 
-@pytest.mark.parametrize(("profile", "waits"), [("uuuu", False), ("uu--", True), ("--uu", False), ("----", False)])
-def test_a_node_waits_for_the_window_that_has_its_last_paths(profile, waits):
-    nodes = [n1(profile)]
+@pytest.mark.parametrize(("pattern", "waits"), [("uuuu", False), ("uu--", True), ("--uu", False), ("----", False)])
+def test_a_node_waits_for_the_window_that_has_its_last_paths(pattern, waits):
+    nodes = [n1(pattern)]
     state = progress(started(nodes, "node:n1"), nodes, others=[started(nodes, "fabric:A", id=2)])
     assert texts(state) == (
         ["n1 reaches lun only through components in another window, which must end first"] if waits else []

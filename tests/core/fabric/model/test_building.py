@@ -54,7 +54,7 @@ class Draw(Random):
         name = self.pick("", "i@", "j@") + portal
         return Target(name, self.pick(None, None, None, "x", "nqn.y"), self.pick(None, 1, 2), self.pick(None, 1, 2))
 
-    def profile(self):
+    def pattern(self):
         return "".join(self.choices("uuusmdggrb--------", k=len(PLACES)))
 
     def outage(self):
@@ -62,23 +62,23 @@ class Draw(Random):
 
     def node(self, name):
         pairs = zip(map(self.initiator, "abc"), map(self.target, self.sample(PORTALS, 3)), strict=True)
-        testimony = node(
+        reported = node(
             name,
             list(pairs),
-            {wwid: self.profile() for wwid in self.sample(WWIDS, 2)},
+            {wwid: self.pattern() for wwid in self.sample(WWIDS, 2)},
             watched=self.pick(0, None),
             outages=self.some(self.outage() for _ in range(6)),
             bare=self.some([BareDisk("sda", self.choice(PLACES), self.choice(WWIDS))]),
             omitted=self.some([Omission(self.pick("unnamed", "namespaces"), 1, self.some(PLACES))]),
             impaired=self.some(Impaired(place, NOW, counter=self.pick(None, "crc")) for place in PLACES),
-            last=self.some([(self.profile(), "")]),
+            last=self.some([(self.pattern(), "")]),
             **{field: self.some(PLACES) for field in ("unsteady", "even", "stalled", "silent", "pauses")},
         )
         nexuses = tuple((self.choice(PLACES), place, self.pick("up", "down", "gone", "?")) for place in PLACES)
         sessions = self.some((portal, self.pick(0, 1)) for portal in PORTALS)
         return replace(
-            testimony,
-            report=replace(testimony.report, nexuses=nexuses),
+            reported,
+            report=replace(reported.report, nexuses=nexuses),
             current=self.random() < 0.7,
             lacks=self.pick(None, "unplaced"),
             stalled=frozenset(self.some(WWIDS)),
@@ -94,10 +94,10 @@ class Draw(Random):
     def relinked(self, port):
         return replace(port, physical=tuple(replace(below, link=self.pick("up", "down")) for below in port.physical))
 
-    def changed(self, testimony):
+    def changed(self, reported):
         """Return a node with one small change, because a large one would hide what the reuse overlooks."""
-        donor = self.node(testimony.node)
-        report = testimony.report
+        donor = self.node(reported.node)
+        report = reported.report
         port, *other_ports = report.initiators
         target, *other_targets = report.targets
         port = self.pick(
@@ -107,11 +107,11 @@ class Draw(Random):
         )
         report = self.pick(
             self.with_one_field(report, donor.report),
-            replace(report, profiles=(self.profile(), report.profiles[1]), outages=donor.report.outages),
+            replace(report, profiles=(self.pattern(), report.profiles[1]), outages=donor.report.outages),
             replace(report, initiators=(port, *other_ports)),
             replace(report, targets=(self.with_one_field(target, donor.report.targets[0]), *other_targets)),
         )
-        return self.with_one_field(testimony, donor) if self.random() < 0.3 else replace(testimony, report=report)
+        return self.with_one_field(reported, donor) if self.random() < 0.3 else replace(reported, report=report)
 
     def notes(self, graph):
         controllers = self.some(part.id for part in graph.parts.values() if part.kind == "controller")

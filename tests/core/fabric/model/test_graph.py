@@ -164,8 +164,8 @@ def test_a_lost_link_is_the_fault_of_the_physical_port_and_a_lost_login_that_of_
 
 def one_connection(session, link, paths):
     """Return a node with one connection, and a LUN for each letter of `paths`."""
-    testimony = node("n1", fc(link)[:1], {f"lun{n}": letter for n, letter in enumerate(paths)})
-    return replace(testimony, report=replace(testimony.report, nexuses=((0, 0, session),)))
+    reported = node("n1", fc(link)[:1], {f"lun{n}": letter for n, letter in enumerate(paths)})
+    return replace(reported, report=replace(reported.report, nexuses=((0, 0, session),)))
 
 
 @pytest.mark.parametrize(
@@ -180,10 +180,10 @@ def one_connection(session, link, paths):
     ],
 )
 def test_when_a_connection_is_down(session, link, paths, is_down):
-    testimony = one_connection(session, link, paths)
-    graph = build([testimony])
+    reported = one_connection(session, link, paths)
+    graph = build([reported])
     assert (graph.down, graph.linked) == (is_down, link == "up")
-    assert not build([replace(testimony, current=False)]).down
+    assert not build([replace(reported, current=False)]).down
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from pathfleet.core.report.fabric import Omission
 from tests.core.fabric.reports import fc, node
 
 
-def test_the_letters_of_a_profile():
+def test_the_letters_of_a_pattern():
     group = group_of("n1", "usmrgb-?", ("lun",), 1)
     assert [*members(group.paths)] == [1, 2, 3, 4, 5, 6, 8]
     assert [*members(group.usable)] == [1, 2, 3]
@@ -29,9 +29,9 @@ def test_the_letters_of_a_profile():
     ],
 )
 def test_a_finding_concerns_only_the_paths_of_its_lun_at_its_port(finding, port, paths):
-    testimony = node("n1", fc(), {"bad": "uuu-", "good": "uuu-"})
-    one_profile = replace(testimony.report, luns=((1, 0), (0, 2)))
-    groups = lun_groups(replace(testimony, report=one_profile, **{finding: trait({port: ["bad"]})}), 1)
+    reported = node("n1", fc(), {"bad": "uuu-", "good": "uuu-"})
+    one_pattern = replace(reported.report, luns=((1, 0), (0, 2)))
+    groups = lun_groups(replace(reported, report=one_pattern, **{finding: trait({port: ["bad"]})}), 1)
     by_lun = {lun: [*members(getattr(group, finding))] for group in groups for lun in group.luns}
     assert by_lun == {"bad": paths, "good": []}
 
@@ -47,6 +47,6 @@ GAPS = {
 }
 
 
-@pytest.mark.parametrize(("testimony", "expected"), GAPS.values(), ids=GAPS)
-def test_storage_with_unknown_paths_is_a_gap(testimony, expected):
-    assert [*gaps(testimony, 1)] == expected
+@pytest.mark.parametrize(("reported", "expected"), GAPS.values(), ids=GAPS)
+def test_storage_with_unknown_paths_is_a_gap(reported, expected):
+    assert [*gaps(reported, 1)] == expected

@@ -6,7 +6,7 @@ A LUN has two paths. The one through port `a` has the state, and the one through
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.answers.destinations import Evidence, destinations
+from pathfleet.core.fabric.answers.destinations import Candidates, destinations
 from pathfleet.core.fabric.answers.lun_paths import paths_of
 from pathfleet.core.fabric.causes import effects, texts
 from pathfleet.core.fabric.causes.causes import Cause
@@ -30,7 +30,7 @@ AT_A = trait({"array-a1": ["lun"]})
 
 
 class Path:
-    """The state of the path through `a`: its letter in the profile, and what else its node reports."""
+    """The state of the path through `a`: its letter in the pattern, and what else its node reports."""
 
     def __init__(self, letter, *, link="up", traits=None, is_slow=False, is_untried=False, **report):
         self.letter, self.link, self.traits, self.report = letter, link, traits or {}, report
@@ -38,8 +38,8 @@ class Path:
         self.causes = [Cause("slow:a", "host-port", "unsteady", A, slowness=Slowness(("n1",), NOW))] * is_slow
 
     def graph(self, other="u"):
-        testimony = node("n1", fc(self.link, groups=(1,)), {"lun": self.letter + other}, **self.report)
-        graph = build([replace(testimony, **self.traits)])
+        reported = node("n1", fc(self.link, groups=(1,)), {"lun": self.letter + other}, **self.report)
+        graph = build([replace(reported, **self.traits)])
         return replace(graph, luns=(replace(graph.luns[0], untried=self.untried),))
 
 
@@ -96,7 +96,7 @@ def effect_if_b_fails(path):
 
 def destination_without_b(path):
     graph = path.graph()
-    evidence = Evidence({"n1": columns.node("n1", {"lun": columns.OPTIMAL})}, graph, unsteady=path.slow)
+    evidence = Candidates({"n1": columns.node("n1", {"lun": columns.OPTIMAL})}, graph, unsteady=path.slow)
     (guest,) = destinations([Located("VM 1", "n2", "running", frozenset(["lun"]))], evidence, [graph.parts[PORT_B]])
     return guest.reasons["n1"]
 
@@ -131,8 +131,8 @@ def test_a_window_waits_for_a_path_of_size_zero_that_was_down_or_is_the_last():
 
 def test_a_window_excuses_a_rejecting_path_only_for_its_own_lun():
     def graph(*rejecting):
-        testimony = node("n1", fc(groups=(1,)), {"lun": "uu", "other": "uu"})
-        return build([replace(testimony, rejecting=trait({"array-a1": rejecting}))])
+        reported = node("n1", fc(groups=(1,)), {"lun": "uu", "other": "uu"})
+        return build([replace(reported, rejecting=trait({"array-a1": rejecting}))])
 
     before = graph("lun")
     window = with_paths(Window(1, (PORT_A,), "a", NOW, NOW + 600, "work"), before, [before.parts[PORT_A]])

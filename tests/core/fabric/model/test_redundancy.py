@@ -10,7 +10,7 @@ from tests.core.fabric.reports import fc, iscsi, node, weaknesses
 
 
 @pytest.mark.parametrize(
-    ("profile", "peer", "expected"),
+    ("pattern", "peer", "expected"),
     [
         ("ddgu", "uuuu", []),
         ("uu--", "uu--", []),
@@ -20,8 +20,8 @@ from tests.core.fabric.reports import fc, iscsi, node, weaknesses
         ("u-u-", "u--u", [(2, 2, "controller 1 of array array")]),
     ],
 )
-def test_fewer_paths_or_an_avoidable_single_part_are_weak(profile, peer, expected):
-    graph = build([node("n1", fc(), {"lun": profile}), node("n2", fc(), {"lun": peer})])
+def test_fewer_paths_or_an_avoidable_single_part_are_weak(pattern, peer, expected):
+    graph = build([node("n1", fc(), {"lun": pattern}), node("n2", fc(), {"lun": peer})])
     assert [(weak.paths, weak.best, weak.part) for weak in weaknesses(graph, Names({}.get, {}))] == expected
 
 
@@ -77,6 +77,6 @@ PEERS = {
 }
 
 
-@pytest.mark.parametrize(("testimony", "peer", "parts"), PEERS.values(), ids=PEERS)
-def test_the_single_point_of_failure_that_a_peer_avoids(testimony, peer, parts):
-    assert [weak.part for weak in weaknesses_of(testimony, peer)] == parts
+@pytest.mark.parametrize(("reported", "peer", "parts"), PEERS.values(), ids=PEERS)
+def test_the_single_point_of_failure_that_a_peer_avoids(reported, peer, parts):
+    assert [weak.part for weak in weaknesses_of(reported, peer)] == parts

@@ -39,23 +39,23 @@ def test_a_session_is_forgotten_once_its_loss_is_accepted():
     assert left_out.followed(BEFORE, WITH_B, {"erp": 1}, lambda _: MANUAL) == (Had(B, ("erp",)),)
 
 
-def titles(profiles, sessions, *, states=("up", "up"), link="up", portals=(A.portal, B.portal)):
+def titles(patterns, sessions, *, states=("up", "up"), link="up", portals=(A.portal, B.portal)):
     """Return the titles of a node with the LUNs erp and log, whose targets share two portals."""
     initiators = tuple(
         Initiator(f"10.0.{n}.9", "iscsi", each, f"10.0.{n}.0/24") for n, each in enumerate((link, "up"))
     )
     targets = tuple(Target(f"iqn.log@{portal}", "iqn.log") for portal in dict.fromkeys(portals))
     nexuses = tuple((place, place % len(targets), state) for place, state in enumerate(states))
-    report = FabricReport(0, initiators, targets, nexuses, profiles=profiles, luns=((0, 1), (1, 1)), watched=0)
+    report = FabricReport(0, initiators, targets, nexuses, profiles=patterns, luns=((0, 1), (1, 1)), watched=0)
     had = [Had(each, ("erp",), awaited=True, faults=MANUAL.faults) for each in sessions]
     told = left_out.not_logged_in(had, lambda _: MANUAL, marks)
-    san = building.build([graph.Testimony("n1", report, ("erp", "log"), left_out=told)])
+    san = building.build([graph.ReportedConnections("n1", report, ("erp", "log"), left_out=told)])
     return [title_of(each, san, Names(lambda _: None, {})) for each in causes(san)]
 
 
-@pytest.mark.parametrize(("profile", "sessions"), [("gu", [A]), ("gg", [A, B])])
-def test_a_target_that_shares_its_portals_is_not_blamed_on_the_array(profile, sessions):
-    assert titles((profile, "uu"), sessions) == ["n1 has not logged in for LUN erp since its restart"]
+@pytest.mark.parametrize(("pattern", "sessions"), [("gu", [A]), ("gg", [A, B])])
+def test_a_target_that_shares_its_portals_is_not_blamed_on_the_array(pattern, sessions):
+    assert titles((pattern, "uu"), sessions) == ["n1 has not logged in for LUN erp since its restart"]
 
 
 def test_another_lun_that_is_gone_keeps_its_cause():
@@ -81,10 +81,10 @@ SESSIONS = {
 }
 
 
-@pytest.mark.parametrize(("profile", "sessions", "paths"), SESSIONS.values(), ids=SESSIONS)
-def test_the_paths_that_missing_logins_explain(profile, sessions, paths):
+@pytest.mark.parametrize(("pattern", "sessions", "paths"), SESSIONS.values(), ids=SESSIONS)
+def test_the_paths_that_missing_logins_explain(pattern, sessions, paths):
     logins = NotLoggedIn((Lacking(marks(["lun"]), tuple(sessions)),), ())
-    by_lun = untried.untried_paths(node("n1", fc(), {"lun": profile}).report, ["lun"], logins)
+    by_lun = untried.untried_paths(node("n1", fc(), {"lun": pattern}).report, ["lun"], logins)
     assert [*graph.members(by_lun.get("lun", 0))] == paths
 
 

@@ -18,7 +18,7 @@ REPAIRED = replace(EXAMINED, not_logged_in=replace(NO_LOGIN, changed=True))
 
 def predicted(moment):
     nodes = Nodes().updated(by_name(moment), NOW)
-    graph = build(nodes.testimonies.values())
+    graph = build(nodes.reported_connections.values())
     (prediction,) = nodes.rebooting(graph.parts.values(), graph)
     return prediction
 

@@ -37,7 +37,7 @@ def after(*moments):
 )
 def test_a_node_is_known_only_with_current_connections_and_maps(moment, is_current, is_known):
     nodes = after(moment)
-    assert (nodes.testimonies["n1"].current, "n1" not in nodes.unknown) == (is_current, is_known)
+    assert (nodes.reported_connections["n1"].current, "n1" not in nodes.unknown) == (is_current, is_known)
 
 
 @pytest.mark.parametrize(
@@ -55,13 +55,13 @@ def test_a_node_is_known_only_with_current_connections_and_maps(moment, is_curre
     ],
 )
 def test_maps_that_the_connections_do_not_cover_are_noticed(moment, lacks):
-    assert after(moment).testimonies["n1"].lacks == lacks
+    assert after(moment).reported_connections["n1"].lacks == lacks
 
 
 def test_a_new_time_changes_only_the_clock_offset():
     before = after(column())
     ahead = before.updated(by_name(column(reported={"time": NOW + 20})), NOW)
-    assert ahead.testimonies["n1"] is before.testimonies["n1"]
+    assert ahead.reported_connections["n1"] is before.reported_connections["n1"]
     assert (before.clock_offsets, ahead.clock_offsets) == ({}, {"n1": 20})
     assert before.updated(by_name(column()), NOW + 20).clock_offsets == {}
     assert after(column(), column(fabric=None), column()).clock_offsets == {}
@@ -71,8 +71,8 @@ def test_the_findings_of_a_node_reach_the_model():
     logins = NotLoggedIn((), ())
     examination = Examination(1, traits={REJECTING: "r", EMPTY: "e"}, not_logged_in=logins, ctrl_loss_tmo=60)
     nodes = after(column(examination=examination))
-    testimony = nodes.testimonies["n1"]
-    assert (testimony.left_out, testimony.rejecting, testimony.empty) == (logins, "r", "e")
+    reported = nodes.reported_connections["n1"]
+    assert (reported.left_out, reported.rejecting, reported.empty) == (logins, "r", "e")
     assert (nodes.hosts["n1"].ctrl_loss_tmo, nodes.hosts["n1"].start) == (60, INFO.start)
 
 

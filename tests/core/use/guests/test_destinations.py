@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.answers.destinations import Evidence, destinations, remedy, sentences
+from pathfleet.core.fabric.answers.destinations import Candidates, destinations, remedy, sentences
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.state.nodes import Nodes
 from pathfleet.core.maps.health import Flag
@@ -30,8 +30,8 @@ def flagged(flag):
 def moves(target, guest=VM, *, origin=None, stored=NO_NOTES, without=(), expected=None):
     """Return the destinations of a guest on n1. `target` has the options of n2."""
     columns = by_name(origin or column(), column("n2", **target))
-    graph = build(Nodes().updated(columns, NOW).testimonies.values(), stored)
-    return destinations([guest], Evidence(columns, graph, expected or {}), [graph.parts[part] for part in without])
+    graph = build(Nodes().updated(columns, NOW).reported_connections.values(), stored)
+    return destinations([guest], Candidates(columns, graph, expected or {}), [graph.parts[part] for part in without])
 
 
 def reason_against(target, guest=VM, **options):

@@ -7,7 +7,7 @@ from pathfleet.core.report.plugin_disks import PluginDisk, latest
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, User, Users
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.use.guests import configs
-from pathfleet.core.view.luns.plugin_disks import Evidence, learn
+from pathfleet.core.view.luns.plugin_disks import DiskClues, learn
 
 STORAGES = storagecfg.parse("purestorage: pure\n\nlvm: san\n\tvgname san\n\tshared 1\n\ndrbd: linstor\n").storages
 ONE, TWO = "scsi0: pure:a\n", "scsi0: pure:a\nscsi1: pure:b\n"
@@ -17,7 +17,7 @@ def learned(configuration, luns, known=None, others=()):
     """Return the volumes by LUN. Each is one letter, and the LUNs X, Y and Z have 1, 2 and 2 GiB."""
     report = Users(users=(User(GUEST, "VM 100", frozenset(luns)), *others), by_open_devices=True)
     guests = configs.parse({"nodes/pve1/qemu-server/100.conf": configuration.encode()})
-    evidence = Evidence(report, guests, STORAGES, {"Y": "raw"}, {"X": 1 << 30, "Y": 2 << 30, "Z": 2 << 30})
+    evidence = DiskClues(report, guests, STORAGES, {"Y": "raw"}, {"X": 1 << 30, "Y": 2 << 30, "Z": 2 << 30})
     own = [PluginDisk(wwid, tuple(f"pure:{name}" for name in names), 1) for wwid, names in (known or {}).items()]
     disks = latest(learn(evidence, own, latest(own), 2).disks)
     return {wwid: "".join(volume[-1] for volume in disk.volumes) for wwid, disk in disks.items()}

@@ -150,7 +150,7 @@ def _unexplained(node: str, records: _Sessions, examined: Examined) -> _Sessions
             name = report.targets[target].name
             if state == UP:  # after a login, the report is newer than the examination
                 logged_in.add(name)
-            if state == GONE or any(profile[place] in ("g", RETURNING) for profile in report.profiles):
+            if state == GONE or any(path_pattern[place] in ("g", RETURNING) for path_pattern in report.profiles):
                 lost.add(portal_of(name))
     unopened = (record for record in records if f"{record.target}@{record.portal}" not in logged_in)
     return [record for record in unopened if record.portal not in lost]

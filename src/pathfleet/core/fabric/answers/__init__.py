@@ -1,1 +1,1 @@
-"""Questions about one snapshot of the SAN."""
+"""Questions about one state of the SAN."""

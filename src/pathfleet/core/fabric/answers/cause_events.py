@@ -14,7 +14,7 @@ from pathfleet.core.fabric.causes.causes import Cause
 from pathfleet.core.fabric.model.graph import members
 from pathfleet.core.fabric.model.ids import Mode
 from pathfleet.core.fabric.model.parts import is_bond
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.logs import reasons
 from pathfleet.core.logs.kinds import PCI_FUNCTION
 from pathfleet.core.matrix.causes import CauseEntry
@@ -52,7 +52,7 @@ class _Connection(Struct, frozen=True):
     loss: Outage | None
 
 
-def failed_connections(cause: Cause, san: Snapshot, now: float) -> Iterator[Failure]:
+def failed_connections(cause: Cause, san: SanState, now: float) -> Iterator[Failure]:
     """Yield each connection of a cause."""
     graph = san.graph
     for number in members(cause.through):
@@ -63,7 +63,7 @@ def failed_connections(cause: Cause, san: Snapshot, now: float) -> Iterator[Fail
             yield Failure(node, portal)
             continue
         place = number - next(members(graph.of_node(node)))
-        connection = _connection(san.nodes.testimonies[node].report, place, has_agent=san.has_agents)
+        connection = _connection(san.nodes.reported_connections[node].report, place, has_agent=san.has_agents)
         link_loss = _link_loss(connection, log.events)
         is_unlinked = connection.port.link == DOWN
         flaps_by_link = cause.mode is Mode.UNSTEADY and connection.loss is not None and connection.loss.unlinked
@@ -86,7 +86,7 @@ def _failure(node: str, connection: _Connection, reason: Event | None) -> Failur
     return Failure(node, portal, reason, session=connection.session if is_iscsi else None)
 
 
-def _present(log: NodeLog, san: Snapshot, now: float) -> float | None:
+def _present(log: NodeLog, san: SanState, now: float) -> float | None:
     """Return the time at which a log is judged."""
     return now if san.has_agents else log.as_of
 
@@ -168,7 +168,7 @@ def _login_reason(connection: _Connection, events: Sequence[Event]) -> Event | N
     return reasons.login_reason([*of_subsystem, *reasons.at_portal(current, target.name, connection.port.name)])
 
 
-def failed_luns(entry: CauseEntry, cause: Cause | None, san: Snapshot, now: float) -> Iterator[Failure]:
+def failed_luns(entry: CauseEntry, cause: Cause | None, san: SanState, now: float) -> Iterator[Failure]:
     """Yield each LUN on each node of a cause whose connections work. Without a `cause`, its ports are unknown."""
     portals = _portals_by_node(cause, san)
     for node in entry.nodes:
@@ -191,7 +191,7 @@ def failed_luns(entry: CauseEntry, cause: Cause | None, san: Snapshot, now: floa
             yield Failure(node, wwid, reasons.lun_reason(by_lun[wwid]) or for_all, unknown_answer)
 
 
-def _earliest_answer(entry: CauseEntry, log: NodeLog, san: Snapshot, now: float) -> float | None:
+def _earliest_answer(entry: CauseEntry, log: NodeLog, san: SanState, now: float) -> float | None:
     """Return the time from which an answer of the array can explain a cause."""
     if san.has_agents and entry.since:
         return entry.since - _PUBLISH_SECONDS
@@ -199,7 +199,7 @@ def _earliest_answer(entry: CauseEntry, log: NodeLog, san: Snapshot, now: float)
     return None if present is None else present - QUIET_SECONDS
 
 
-def _portals_by_node(cause: Cause | None, san: Snapshot) -> Mapping[str, set[str]]:
+def _portals_by_node(cause: Cause | None, san: SanState) -> Mapping[str, set[str]]:
     portals = defaultdict[str, set[str]](set)
     for number in members(cause.through if cause else 0):
         connection = san.graph.connections[number]

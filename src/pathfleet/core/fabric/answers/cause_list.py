@@ -16,7 +16,7 @@ from pathfleet.core.fabric.causes.successor import CLOSED, GIVEN_UP
 from pathfleet.core.fabric.causes.troubles import StoreTrouble, of_node, of_store
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model.ids import LUN_KINDS, CauseId, Mode, PartId
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.matrix.causes import CauseEntry, CausesDocument, without_io
 from pathfleet.core.wire.wire import SEVERITIES
 
@@ -24,7 +24,7 @@ from pathfleet.core.wire.wire import SEVERITIES
 _APART_SECONDS: Final = 10
 
 
-def causes(san: Snapshot, open_windows: Iterable[MaintenanceWindow], now: float) -> CausesDocument:
+def causes(san: SanState, open_windows: Iterable[MaintenanceWindow], now: float) -> CausesDocument:
     """Return the current causes, the worst first."""
     observed = [*_failures_in_san(san, now), *_failures_of_reporting(san)]
     further = [with_reason(entry, None, san, san.names, now) for entry in san.further_causes]
@@ -33,7 +33,7 @@ def causes(san: Snapshot, open_windows: Iterable[MaintenanceWindow], now: float)
     return CausesDocument(tuple(all_entries), san.nodes.unknown)
 
 
-def cache_key(san: Snapshot, now: float) -> object:
+def cache_key(san: SanState, now: float) -> object:
     """Return a value that stays equal for as long as the result of `causes` can be reused."""
     has_slow_part = any(cause.slowness for cause in san.seen.causes)
     time_in_texts = now if has_slow_part else None  # the text of a slow part depends on the time
@@ -50,7 +50,7 @@ def cache_key(san: Snapshot, now: float) -> object:
     return failure_inputs, text_inputs, guest_move_inputs
 
 
-def _failures_in_san(san: Snapshot, now: float) -> list[CauseEntry]:
+def _failures_in_san(san: SanState, now: float) -> list[CauseEntry]:
     """Return an entry with title, effect and remedy for each part or LUN that fails."""
     names = san.names
     causes_by_id = {cause.id: cause for cause in san.seen.causes}
@@ -62,7 +62,7 @@ def _failures_in_san(san: Snapshot, now: float) -> list[CauseEntry]:
     return [with_demand(entry, causes_by_id[entry.id], san.graph) for entry in entries_with_moves]
 
 
-def _failures_of_reporting(san: Snapshot) -> Iterator[CauseEntry]:
+def _failures_of_reporting(san: SanState) -> Iterator[CauseEntry]:
     """Yield an entry for a lost store, and for each node whose LUNs are unknown."""
     for trouble in san.troubles:
         since = san.seen.since.get(trouble.id)
@@ -73,7 +73,7 @@ def _failures_of_reporting(san: Snapshot) -> Iterator[CauseEntry]:
 
 
 def _marked_as_planned(
-    san: Snapshot, open_windows: Iterable[MaintenanceWindow], observed: Iterable[CauseEntry]
+    san: SanState, open_windows: Iterable[MaintenanceWindow], observed: Iterable[CauseEntry]
 ) -> list[CauseEntry]:
     """Return these entries, with a mark on those that a maintenance window explains.
 
@@ -90,12 +90,12 @@ def _marked_as_planned(
     ]
 
 
-def successor_of(san: Snapshot, former_id: str) -> str | None:
+def successor_of(san: SanState, former_id: str) -> str | None:
     """Return the id of the cause in which a former one goes on, None if it has ended."""
     return successor.successor(former_id, san.seen.causes, san.graph, san.failed_connections.get(former_id, ()))
 
 
-def ending_without_repair(san: Snapshot, former_id: str) -> str | None:
+def ending_without_repair(san: SanState, former_id: str) -> str | None:
     """Return how a former cause has ended, None if it is known to be repaired.
 
     GIVEN_UP: what failed is no longer expected. CLOSED: it goes on as another cause, or its repair is not proven.
@@ -112,7 +112,7 @@ def ending_without_repair(san: Snapshot, former_id: str) -> str | None:
     return _ending_of_san_failure(san, former_id)
 
 
-def _ending_of_san_failure(san: Snapshot, former_id: str) -> str | None:
+def _ending_of_san_failure(san: SanState, former_id: str) -> str | None:
     """Return None if a part or LUN is repaired, GIVEN_UP if nodes no longer expect it, and otherwise CLOSED."""
     failed_connections = san.failed_connections.get(former_id, ())
     failed_ids = {connection.id for connection in failed_connections}
@@ -125,7 +125,7 @@ def _ending_of_san_failure(san: Snapshot, former_id: str) -> str | None:
     return ending
 
 
-def _ending_of_silence(san: Snapshot, node: str) -> str | None:
+def _ending_of_silence(san: SanState, node: str) -> str | None:
     """Return GIVEN_UP if a silent node has left the cluster, CLOSED if it is still in doubt, None if it is back."""
     column = san.nodes.columns.get(node)
     if column is None:
@@ -133,7 +133,7 @@ def _ending_of_silence(san: Snapshot, node: str) -> str | None:
     return CLOSED if column.doubt else None
 
 
-def is_unmeasured(san: Snapshot, former_id: CauseId) -> bool:
+def is_unmeasured(san: SanState, former_id: CauseId) -> bool:
     """Return whether a former cause is a slow part of which no connection was measured at normal speed since."""
     if former_id.mode is not Mode.SLOW:
         return False

@@ -14,7 +14,7 @@ from pathfleet.core.fabric.causes import remedies, titles
 from pathfleet.core.fabric.causes.causes import Cause
 from pathfleet.core.fabric.model.ids import LOGIN, LUN_KINDS, Mode
 from pathfleet.core.fabric.model.naming import Names
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.logs import reasons
 from pathfleet.core.logs.kinds import MOST_EVENTS, UNMAPPED, as_evidence, rank
 from pathfleet.core.matrix.causes import CauseEntry, without_io
@@ -39,7 +39,7 @@ class _Group(Struct, frozen=True):
         return in_order({failure.node for failure in self.failures})
 
 
-def with_reason(entry: CauseEntry, cause: Cause | None, san: Snapshot, names: Names, now: float) -> CauseEntry:
+def with_reason(entry: CauseEntry, cause: Cause | None, san: SanState, names: Names, now: float) -> CauseEntry:
     """Return an entry with its events and their steps. Its title has a reason only if all its failures share that."""
     columns = san.nodes.columns
     if not any(columns[node].published.log for node in entry.nodes if node in columns):
@@ -79,7 +79,7 @@ def with_reason(entry: CauseEntry, cause: Cause | None, san: Snapshot, names: Na
     return replace(entry, remedy=" ".join(steps), action=action, reason=best.kind)
 
 
-def _without_other_failures(cause: Cause, san: Snapshot, now: float) -> Cause:
+def _without_other_failures(cause: Cause, san: SanState, now: float) -> Cause:
     """Return a cause without the connections that another failed part has too, if the logs explain all the rest.
 
     For example, one controller is down, and the other one rejects the login of a node.
@@ -111,7 +111,7 @@ def _events(groups: Iterable[_Group], failures: Sequence[Failure]) -> tuple[LogE
     return tuple(as_evidence(node, event) for node, event in islice(dict.fromkeys(deciding), MOST_EVENTS))
 
 
-def _title(entry: CauseEntry, cause: Cause | None, group: _Group, san: Snapshot, names: Names) -> str:
+def _title(entry: CauseEntry, cause: Cause | None, group: _Group, san: SanState, names: Names) -> str:
     why = reasons.clause(group.reason)
     if cause and cause.kind in LUN_KINDS:
         return f"{titles.title(cause, san.graph, names, is_mapped=True)}: {why}"
@@ -128,7 +128,7 @@ def _title(entry: CauseEntry, cause: Cause | None, group: _Group, san: Snapshot,
     return f"The sessions of {nodes} to {portals} {state}: {why}"
 
 
-def _where(group: _Group, entry: CauseEntry, san: Snapshot, names: Names) -> str:
+def _where(group: _Group, entry: CauseEntry, san: SanState, names: Names) -> str:
     places = in_order({failure.place for failure in group.failures})
     if places[0] in entry.luns:
         return f"For {names.luns(places)} on {listed(group.nodes)}"
@@ -136,7 +136,7 @@ def _where(group: _Group, entry: CauseEntry, san: Snapshot, names: Names) -> str
     return f"For {listed(group.nodes)} at {ports}".replace("`", "'")  # backticks would mark a command
 
 
-def _steps(group: _Group, san: Snapshot) -> Iterator[str]:
+def _steps(group: _Group, san: SanState) -> Iterator[str]:
     """Yield the steps against one reason. Their commands are those for its first failure."""
     first = group.failures[0]
     examination = san.nodes.columns[first.node].published.examination

@@ -63,8 +63,8 @@ _MOST_NAMED: Final = 4
 ONLY_MULTIPATH: Final = "This covers only multipath, not memory, networks or other storage."
 
 
-class Evidence(Struct, frozen=True):
-    """The state of the nodes.
+class Candidates(Struct, frozen=True):
+    """The state of the nodes that could take a guest.
 
     `unheard`: those whose reports do not count, with or without a column. `unsteady`: the connections that are slow,
     or come and go.
@@ -78,11 +78,11 @@ class Evidence(Struct, frozen=True):
 
 
 def destinations(
-    guests: Iterable[Located], evidence: Evidence, without: Sequence[Part] = ()
+    guests: Iterable[Located], candidates: Candidates, without: Sequence[Part] = ()
 ) -> tuple[Destinations, ...]:
     """Return for each guest which other nodes can take it, once the parts `without` are taken out."""
-    obstacles = _Obstacles(evidence, without)
-    nodes = in_order({*evidence.columns, *evidence.unheard} - node_names(without))
+    obstacles = _Obstacles(candidates, without)
+    nodes = in_order({*candidates.columns, *candidates.unheard} - node_names(without))
     entries = []
     for guest in guests:
         if guest.luns or guest.detached or guest.is_partial:  # it has LUNs, or may have unknown ones
@@ -107,12 +107,12 @@ def _entry(guest: Located, reasons: Mapping[str, str]) -> Destinations:
 class _Obstacles:
     """The reasons against moving guests to other nodes. Each is a key of `_REASONS`, and "" stands for none."""
 
-    def __init__(self, evidence: Evidence, without: Sequence[Part]) -> None:
-        graph = evidence.graph
-        self._evidence = evidence
+    def __init__(self, candidates: Candidates, without: Sequence[Part]) -> None:
+        graph = candidates.graph
+        self._candidates = candidates
         self._graph = graph
-        self._demand = Demand(graph.notes, evidence.expectations, plugin_luns(evidence.columns.values()))
-        self._untrusted_nodes = evidence.unheard
+        self._demand = Demand(graph.notes, candidates.expectations, plugin_luns(candidates.columns.values()))
+        self._untrusted_nodes = candidates.unheard
         parts_in_maintenance = [part for _window, part in graph.held]
         missing_parts = [*without, *parts_in_maintenance]
         self._nodes_out_of_service = node_names(missing_parts)
@@ -120,7 +120,7 @@ class _Obstacles:
         self._groups_by_node = defaultdict[str, list[LunGroup]](list)
         for group in (*graph.luns, *graph.last_luns):
             self._groups_by_node[group.node].append(group)
-        self._blocked_by_device = blocked_guests(current_contents(evidence.columns.values()))
+        self._blocked_by_device = blocked_guests(current_contents(candidates.columns.values()))
         self._lun_reasons: dict[Hashable, str] = {}
 
     def gravest_reason(self, guest: Located, node: str) -> str:
@@ -129,7 +129,7 @@ class _Obstacles:
             return "no-storage"
         if node in self._nodes_out_of_service:
             return "maintenance"
-        column = self._evidence.columns.get(node)
+        column = self._candidates.columns.get(node)
         if column is None or node in self._untrusted_nodes:
             return "no-report"
         reasons = ["luns-unknown" if guest.is_partial else ""]
@@ -145,7 +145,7 @@ class _Obstacles:
     def _lacks_storage(self, guest: Located, node: str) -> bool:
         """Return whether a storage of a guest is not enabled on a node. Without a configuration, its LUNs tell."""
         for wwid in guest.luns - guest.fixed:
-            expected = self._evidence.expectations.get(wwid)
+            expected = self._candidates.expectations.get(wwid)
             if expected and expected.storages and expected.nodes is not None and node not in expected.nodes:
                 return True
         return guest.lacks_storage_on(node)
@@ -180,7 +180,7 @@ class _Obstacles:
         has_path_to_other_lun = bool(column.misled) and mark(wwid) in column.misled
         if has_path_to_other_lun:
             return "other-lun"
-        flags_at_origin = _flags(self._evidence.columns.get(guest.node), wwid)
+        flags_at_origin = _flags(self._candidates.columns.get(guest.node), wwid)
         if Flag.READ_ONLY in flags and Flag.READ_ONLY not in flags_at_origin:
             return "read-only"
         return ""
@@ -242,7 +242,7 @@ class _Obstacles:
         working = path_states.working(group, graph) & ~self._connections_out_of_service
         if not working:
             return if_none_works
-        unsteady = self._evidence.unsteady | graph.held_up
+        unsteady = self._candidates.unsteady | graph.held_up
         steady = working & path_states.steady(group, graph, unsteady)
         if not steady:
             do_all_hang = not (working & ~graph.hanging)

@@ -16,7 +16,7 @@ from pathfleet.core.fabric.impact.residents import guests_on, last_users, runs_g
 from pathfleet.core.fabric.model.graph import Part, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.naming import disk_use
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.report.cause_users import LISTED, Destinations, UsedDisk
 from pathfleet.core.report.users import GUEST
@@ -25,7 +25,7 @@ from pathfleet.core.report.users import GUEST
 _MOST_COMPARISONS: Final = 2048
 
 
-def guest_warnings(san: Snapshot, part_ids: Iterable[str]) -> tuple[str, ...]:
+def guest_warnings(san: SanState, part_ids: Iterable[str]) -> tuple[str, ...]:
     """Return a warning for each node among these parts on which guests run or may run."""
     return tuple(filter(None, map(guests_on, san.nodes.among(part_ids))))
 
@@ -38,7 +38,7 @@ def node_use(host: Host) -> NodeUse:
     return NodeUse(guests if is_known else None, mounts=len(users) - guests)
 
 
-def use_without_maps(san: Snapshot, part_ids: Iterable[str]) -> Iterator[str]:
+def use_without_maps(san: SanState, part_ids: Iterable[str]) -> Iterator[str]:
     """Yield warnings about what uses or may use LUNs without a map, on the nodes among these parts."""
     for host in san.nodes.among(part_ids):
         disks_without_map = host.bare
@@ -49,7 +49,7 @@ def use_without_maps(san: Snapshot, part_ids: Iterable[str]) -> Iterator[str]:
             yield f"cannot list all that uses {san.names.luns(wwids)} on {host.node}: no paths are reported"
 
 
-def _luns_without_reported_paths(san: Snapshot, node: str) -> list[str]:
+def _luns_without_reported_paths(san: SanState, node: str) -> list[str]:
     """Return the WWIDs that a node has or had, and for which the graph has no path."""
     column = san.nodes.columns[node]
     wwids = {*column.maps, *column.had}
@@ -60,7 +60,7 @@ def _luns_without_reported_paths(san: Snapshot, node: str) -> list[str]:
 
 
 def destinations(
-    san: Snapshot, nodes: Iterable[str], taken_out: Sequence[Part], guest_names: Collection[str]
+    san: SanState, nodes: Iterable[str], taken_out: Sequence[Part], guest_names: Collection[str]
 ) -> tuple[Destinations, ...]:
     """Return for each guest of these nodes on which other nodes it has paths, once some parts are `taken_out`.
 
@@ -78,11 +78,13 @@ def destinations(
 
     untrusted_nodes = _untrusted_nodes(san)
     slow_or_flapping = union(cause.through for cause in san.seen.causes if cause.state == "unsteady")
-    evidence = placement.Evidence(san.nodes.columns, san.graph, san.expectations, untrusted_nodes, slow_or_flapping)
-    return placement.destinations(guests, evidence, taken_out)
+    candidates = placement.Candidates(
+        san.nodes.columns, san.graph, san.expectations, untrusted_nodes, slow_or_flapping
+    )
+    return placement.destinations(guests, candidates, taken_out)
 
 
-def _untrusted_nodes(san: Snapshot) -> set[str]:
+def _untrusted_nodes(san: SanState) -> set[str]:
     """Return the nodes whose reports cannot justify a move: the forgotten ones, and all while the store fails."""
     nodes = set(san.forgotten)
     if san.store_failure:
@@ -90,7 +92,7 @@ def _untrusted_nodes(san: Snapshot) -> set[str]:
     return nodes
 
 
-def with_destinations(san: Snapshot, effect: Impact, parts: Sequence[Part]) -> Impact:
+def with_destinations(san: SanState, effect: Impact, parts: Sequence[Part]) -> Impact:
     """Return the effect of taking out parts, with destinations for the guests of the nodes among them."""
     nodes = [part.name for part in parts if part.kind == "node"]
     if not nodes:
@@ -105,7 +107,7 @@ def with_destinations(san: Snapshot, effect: Impact, parts: Sequence[Part]) -> I
     )
 
 
-def with_moves_in_remedies(san: Snapshot, causes: list[CauseEntry]) -> list[CauseEntry]:
+def with_moves_in_remedies(san: SanState, causes: list[CauseEntry]) -> list[CauseEntry]:
     """Return causes whose remedies name other nodes for guests without paths, unless that would take too long."""
     outages = [cause for cause in causes if any(user.effect == "no-path" for user in cause.users)]
     if len(outages) * len(san.nodes.columns) > _MOST_COMPARISONS:
@@ -113,7 +115,7 @@ def with_moves_in_remedies(san: Snapshot, causes: list[CauseEntry]) -> list[Caus
     return [_with_moves_in_remedy(san, cause) for cause in causes]
 
 
-def _with_moves_in_remedy(san: Snapshot, cause: CauseEntry) -> CauseEntry:
+def _with_moves_in_remedy(san: SanState, cause: CauseEntry) -> CauseEntry:
     """Return a cause whose remedy names other nodes, if the guests of exactly one node have lost all paths."""
     cut_off_guests = [user for user in cause.users if user.kind == GUEST and user.effect == "no-path"]
     nodes = {guest.node for guest in cut_off_guests}

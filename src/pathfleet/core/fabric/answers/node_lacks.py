@@ -14,7 +14,7 @@ from pathfleet.core.fabric.model import path_states
 from pathfleet.core.fabric.model.graph import LunGroup, members, set_of, union
 from pathfleet.core.fabric.model.naming import gap_name, route_name
 from pathfleet.core.fabric.model.parts import ConnectionSet
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.report.fabric import UNNAMED, UNREADABLE
@@ -23,7 +23,7 @@ from pathfleet.core.report.fabric import UNNAMED, UNREADABLE
 _LUNS_NAMED: Final = 20
 
 
-def doubts(san: Snapshot, node: str) -> list[str]:
+def doubts(san: SanState, node: str) -> list[str]:
     """Return why the reports cannot show all that a node lacks."""
     if san.store_lost_at is not None and san.store_failure:  # unreadable windows do not matter here
         return [san.store_failure]
@@ -40,7 +40,7 @@ def doubts(san: Snapshot, node: str) -> list[str]:
     return [*(f"{node} has {gap_name(gap.reason)}" for gap in gaps), *column.unread_state]
 
 
-def lacks(san: Snapshot, node: str) -> list[Lack]:
+def lacks(san: SanState, node: str) -> list[Lack]:
     """Return the LUNs that a reporting node cannot use, and then the paths that it lacks."""
     by_wwid = cells(san.nodes.columns[node], san.expectations)
     troubled = {wwid: cell for wwid, cell in by_wwid.items() if cell.state is not State.OPTIMAL}
@@ -52,7 +52,7 @@ def lacks(san: Snapshot, node: str) -> list[Lack]:
     return [*_of_luns(san, unusable), *of_connections, *of_paths]
 
 
-def last_return(san: Snapshot, node: str) -> float:
+def last_return(san: SanState, node: str) -> float:
     """Return when a node booted or one of its connections came back, whichever was later, by our clock."""
     host = san.nodes.hosts[node]
     times = [outage.end for outage in san.graph.outages if outage.node == node and outage.end < math.inf]
@@ -61,13 +61,13 @@ def last_return(san: Snapshot, node: str) -> float:
     return max(times, default=0) - san.nodes.clock_offsets.get(node, 0)
 
 
-def luns_text(san: Snapshot, wwids: tuple[str, ...]) -> str:
+def luns_text(san: SanState, wwids: tuple[str, ...]) -> str:
     """Return LUNs for a sentence, such as `LUNs db and web`."""
     noun = "LUN" if len(wwids) == 1 else "LUNs"
     return f"{noun} {san.names.luns(wwids, _LUNS_NAMED)}"
 
 
-def _of_luns(san: Snapshot, by_wwid: Mapping[str, Cell]) -> Iterator[Lack]:
+def _of_luns(san: SanState, by_wwid: Mapping[str, Cell]) -> Iterator[Lack]:
     """Yield one entry for the LUNs whose cells have the same reason."""
     luns_by_reason = defaultdict[str, list[str]](list)
     for wwid, cell in sorted(by_wwid.items()):
@@ -77,7 +77,7 @@ def _of_luns(san: Snapshot, by_wwid: Mapping[str, Cell]) -> Iterator[Lack]:
         yield Lack("lun", f"{luns_text(san, luns)}: {reason}", luns)
 
 
-def _of_connections(san: Snapshot, node: str, troubled: Mapping[str, Cell]) -> Iterator[Lack]:
+def _of_connections(san: SanState, node: str, troubled: Mapping[str, Cell]) -> Iterator[Lack]:
     """Yield one entry for each pair of ports and each fault of its paths."""
     graph = san.graph
     groups = list(graph.groups_near(graph.of_node(node)))
@@ -100,7 +100,7 @@ def _of_connections(san: Snapshot, node: str, troubled: Mapping[str, Cell]) -> I
         yield Lack("path", text, luns)
 
 
-def _faults(san: Snapshot, group: LunGroup, *, is_troubled: bool) -> dict[str, ConnectionSet]:
+def _faults(san: SanState, group: LunGroup, *, is_troubled: bool) -> dict[str, ConnectionSet]:
     """Return the paths of a group by the words for their fault, the worst first."""
     graph = san.graph
     slow_or_flapping = union(cause.through for cause in san.seen.causes if cause.state == "unsteady")
@@ -118,7 +118,7 @@ def _faults(san: Snapshot, group: LunGroup, *, is_troubled: bool) -> dict[str, C
     }
 
 
-def _down_without_luns(san: Snapshot, node: str, groups: list[LunGroup]) -> ConnectionSet:
+def _down_without_luns(san: SanState, node: str, groups: list[LunGroup]) -> ConnectionSet:
     """Return the failed connections that no map uses now, but that a disk or the next LUN on demand needs."""
     graph = san.graph
     without_maps = graph.of_node(node) & ~union(group.paths for group in groups)

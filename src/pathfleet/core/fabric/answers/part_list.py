@@ -9,12 +9,12 @@ from collections.abc import Iterable
 from pathfleet.core.fabric.answers.lookup import find, find_lun, find_shown
 from pathfleet.core.fabric.model import ids
 from pathfleet.core.fabric.model.graph import Part
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.text import typed_names
 from pathfleet.errors import BadRequest, NotFound
 
 
-def named(san: Snapshot, name: str, *, for_change: bool) -> list[Part]:
+def named(san: SanState, name: str, *, for_change: bool) -> list[Part]:
     """Return the parts with this id or name. Unless `for_change`, a title from outputs works too. Raises NotFound."""
     try:
         return find(san.graph, name, san.nodes.columns, san.parts_command)
@@ -29,12 +29,12 @@ def named(san: Snapshot, name: str, *, for_change: bool) -> list[Part]:
         raise
 
 
-def parts_named(san: Snapshot, names: Iterable[str]) -> list[Part]:
+def parts_named(san: SanState, names: Iterable[str]) -> list[Part]:
     """Return the parts with these ids, names or titles. Raises NotFound."""
     return [part for name in names for part in named(san, name, for_change=False)]
 
 
-def _why_no_part(san: Snapshot, name: str) -> str | None:
+def _why_no_part(san: SanState, name: str) -> str | None:
     """Return an explanation if a name means a LUN or a forgotten node, else None."""
     stripped = name.strip()
     if _is_lun(san, name):
@@ -53,7 +53,7 @@ def _why_no_part(san: Snapshot, name: str) -> str | None:
     return None
 
 
-def _is_lun(san: Snapshot, name: str) -> bool:
+def _is_lun(san: SanState, name: str) -> bool:
     """Return whether a name means at least one LUN that a node has or had."""
     luns = set[tuple[str, str | None]]()
     for column in san.nodes.columns.values():

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.causes.blame import Blame, blamed_parts
 from pathfleet.core.fabric.impact.answer import RecentFailure
 from pathfleet.core.fabric.impact.takeover import Rerouting
-from pathfleet.core.fabric.model.graph import Graph, Outage, Part, members, set_of, union
+from pathfleet.core.fabric.model.graph import ConnectionOutage, Graph, Part, members, set_of, union
 from pathfleet.core.fabric.model.naming import Names, part_name
 from pathfleet.core.fabric.model.parts import ConnectionSet
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.text.words import count
 
 #: A failure counts for this time after its end.
@@ -35,10 +35,10 @@ class _Failure(Struct, frozen=True):
 
     blame: Blame
     connections: ConnectionSet
-    last: Outage
+    last: ConnectionOutage
 
 
-def recent_failures(san: Snapshot, taken_out: Sequence[Part], names: Names) -> tuple[RecentFailure, ...]:
+def recent_failures(san: SanState, taken_out: Sequence[Part], names: Names) -> tuple[RecentFailure, ...]:
     """Return the recent failures that would leave a LUN no path if they recurred while parts are `taken_out`.
 
     Each failed part appears once, the latest first.
@@ -83,24 +83,24 @@ def _with_only_undated(graph: Graph) -> Graph:
     return replace(graph, outages=tuple(undated))
 
 
-def _with_only_stalls(san: Snapshot) -> Graph:
+def _with_only_stalls(san: SanState) -> Graph:
     """Return a graph that has the unplanned stalls as its outages, so that the same rules find their parts."""
-    stalls: list[Outage] = []
-    for node, testimony in san.nodes.testimonies.items():
-        for stall in testimony.report.stalls:
+    stalls: list[ConnectionOutage] = []
+    for node, reported in san.nodes.reported_connections.items():
+        for stall in reported.report.stalls:
             first_connection = next(members(san.graph.of_node(node)), 0)
             over = set_of(stall.over) << first_connection
-            outage = Outage(node, over, stall.start, stall.end or math.inf, unlinked=0, found=False)
+            outage = ConnectionOutage(node, over, stall.start, stall.end or math.inf, unlinked=0, found=False)
             stalls += san.maintenance.unplanned(outage)
     return replace(san.graph, outages=tuple(sorted(stalls, key=lambda stall: stall.start)))
 
 
-def _has_ended_recently(outage: Outage, now: float) -> bool:
+def _has_ended_recently(outage: ConnectionOutage, now: float) -> bool:
     has_ended = outage.end != math.inf
     return has_ended and now - outage.end < _RECENT_SECONDS
 
 
-def _with_flaps_as_unplanned(san: Snapshot) -> Graph:
+def _with_flaps_as_unplanned(san: SanState) -> Graph:
     """Return a graph in which the flaps during maintenance windows count like any other failure."""
     graph = san.graph
     flaps = set(_flaps_during_work(graph.outages, san.maintenance.without_work(graph.outages)))
@@ -110,12 +110,14 @@ def _with_flaps_as_unplanned(san: Snapshot) -> Graph:
     return replace(graph, outages=tuple(outages))
 
 
-def _flaps_during_work(outages: Sequence[Outage], windows_without_work: Collection[int]) -> Iterator[Outage]:
+def _flaps_during_work(
+    outages: Sequence[ConnectionOutage], windows_without_work: Collection[int]
+) -> Iterator[ConnectionOutage]:
     """Yield the planned outages of connections that failed far more often than most others of their window.
 
     For example, a switch restarts once, and then one of its cables fails twice more before the window ends.
     """
-    by_window = defaultdict[int, dict[int, list[Outage]]](dict)
+    by_window = defaultdict[int, dict[int, list[ConnectionOutage]]](dict)
     for outage in outages:
         if outage.window is not None:
             for connection in members(outage.over):
@@ -135,7 +137,7 @@ def _paths_of_cut_off_luns(failing: ConnectionSet, paths_per_lun: set[Connection
     return union(paths for paths in paths_per_lun if not (paths & ~failing))
 
 
-def _failures(graph: Graph, outages: Sequence[Outage], at_risk: ConnectionSet) -> Iterator[_Failure]:
+def _failures(graph: Graph, outages: Sequence[ConnectionOutage], at_risk: ConnectionSet) -> Iterator[_Failure]:
     """Yield a failure for each part that explains outages of the connections `at_risk`."""
     for blame, its_outages in blamed_parts(graph, outages, at_risk).items():
         failed_connections = blame.part.through & union(outage.over for outage in its_outages)

@@ -18,7 +18,7 @@ from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model import ids
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.fabric.model.naming import Names
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
@@ -37,7 +37,7 @@ def decide(by_paths: Answer, *, was_needed: bool, has_doubt: bool) -> Answer:
     return "cannot-tell" if has_doubt else by_paths
 
 
-def document(san: Snapshot, *, with_answers: bool) -> FabricDocument:
+def document(san: SanState, *, with_answers: bool) -> FabricDocument:
     """Return all parts with their states, and on request whether the paths allow taking each out alone."""
     states = components.fabric(san.graph, san.seen.causes, san.names, san.nodes.unknown)
     if not with_answers:
@@ -47,13 +47,13 @@ def document(san: Snapshot, *, with_answers: bool) -> FabricDocument:
     return replace(states, answers=by_part, node_use=node_use)
 
 
-def _answer_for_each_part(san: Snapshot) -> dict[str, Answer]:
+def _answer_for_each_part(san: SanState) -> dict[str, Answer]:
     """Return by id whether each part can be taken out alone. For speed, it computes no sentences or users."""
     parts = [part for part in san.graph.parts.values() if part.kind not in ("connection", "access")]
     by_paths = answers(san.graph, parts, san.seen.causes, _nodes_in_doubt(san))
     needed_by_old_reports = san.last_known().refusals(parts)
     needed_by_silent_nodes = san.silent_in_maintenance().endangering(parts)
-    partners = Partners(san.graph, san.nodes.testimonies.values())
+    partners = Partners(san.graph, san.nodes.reported_connections.values())
     past_outages = PastOutages(san.graph, san.windows)
     verdicts = {}
     for part in parts:
@@ -64,7 +64,7 @@ def _answer_for_each_part(san: Snapshot) -> dict[str, Answer]:
     return verdicts
 
 
-def effect(san: Snapshot, part_names: Iterable[str], *, partner_online: bool = False) -> Impact:
+def effect(san: SanState, part_names: Iterable[str], *, partner_online: bool = False) -> Impact:
     """Return the effect of taking out these parts together, without its summary. Raises NotFound.
 
     `partner_online`: an admin has checked on the array that the other controllers work.
@@ -74,7 +74,7 @@ def effect(san: Snapshot, part_names: Iterable[str], *, partner_online: bool = F
     result = _verdict(san, parts)
     result = PastOutages(san.graph, san.windows).added_to(result, parts, names)
     if not partner_online:
-        result = Partners(san.graph, san.nodes.testimonies.values()).doubted(result, parts, names)
+        result = Partners(san.graph, san.nodes.reported_connections.values()).doubted(result, parts, names)
     result = with_users(result, san.nodes.last_reported_users(), names.blocking)
     result = _with_idle_luns(result, san, names)
     result = with_reboots(result, san.nodes.rebooting(parts, san.graph), names)
@@ -82,7 +82,7 @@ def effect(san: Snapshot, part_names: Iterable[str], *, partner_online: bool = F
     return replace(result, limits=tuple(_limits(san, result)))
 
 
-def _verdict(san: Snapshot, parts: Sequence[Part]) -> Impact:
+def _verdict(san: SanState, parts: Sequence[Part]) -> Impact:
     """Return whether these parts can be taken out together, with the reason and the losses of LUNs.
 
     The current paths give a first answer. Old reports, silent nodes in maintenance and the store can only worsen it.
@@ -105,7 +105,7 @@ def _verdict(san: Snapshot, parts: Sequence[Part]) -> Impact:
     return replace(result, reason=store_doubt)
 
 
-def _by_current_paths(san: Snapshot, parts: Sequence[Part]) -> Impact:
+def _by_current_paths(san: SanState, parts: Sequence[Part]) -> Impact:
     """Return the effect on the paths that nodes report now. Its reason names a multipathd that does not work."""
     result = impact(san.graph, parts, san.seen.causes, _nodes_in_doubt(san))
     has_broken_daemon = any(san.nodes.broken_daemon(node) for node in result.unknown)
@@ -114,13 +114,13 @@ def _by_current_paths(san: Snapshot, parts: Sequence[Part]) -> Impact:
     return result
 
 
-def _nodes_in_doubt(san: Snapshot) -> tuple[str, ...]:
+def _nodes_in_doubt(san: SanState) -> tuple[str, ...]:
     """Return the nodes that may depend on any shared part, because their paths are unknown."""
     forgotten_but_not_off = [node for node, is_online in san.forgotten.items() if is_online is not False]
     return (*san.nodes.unknown, *forgotten_but_not_off)
 
 
-def _store_doubt(san: Snapshot, parts: Sequence[Part]) -> str | None:
+def _store_doubt(san: SanState, parts: Sequence[Part]) -> str | None:
     """Return the failure of the store or of its files that forbids calling these parts safe, None without one."""
     if reason := san.store_failure:
         return reason
@@ -129,7 +129,7 @@ def _store_doubt(san: Snapshot, parts: Sequence[Part]) -> str | None:
     return san.notes_trouble if has_shared_part else None
 
 
-def _limits(san: Snapshot, result: Impact) -> Iterator[str]:
+def _limits(san: SanState, result: Impact) -> Iterator[str]:
     """Yield a sentence for each thing that an answer leaves out.
 
     A forgotten node is one that an admin has removed from the store. Guests may still run there.
@@ -144,14 +144,14 @@ def _limits(san: Snapshot, result: Impact) -> Iterator[str]:
         yield f"pathfleet {san.notes_trouble}"
 
 
-def _guests_of_silent_nodes(san: Snapshot, result: Impact) -> tuple[str, ...]:
+def _guests_of_silent_nodes(san: SanState, result: Impact) -> tuple[str, ...]:
     """Return warnings that guests may run on the silent nodes that are taken out."""
     silent_ids = {ids.node_id(node) for node in san.nodes.unknown}
     return guest_moves.guest_warnings(san, (part_id for part_id in result.components if part_id in silent_ids))
 
 
 def summed_up(
-    san: Snapshot, result: Impact, causes: Iterable[CauseEntry], open_windows: Sequence[MaintenanceWindow]
+    san: SanState, result: Impact, causes: Iterable[CauseEntry], open_windows: Sequence[MaintenanceWindow]
 ) -> Impact:
     """Return an `effect` with its summary. A safe one also gets the recent failures that are a reason for caution."""
     # imported late, because an idle agent needs neither
@@ -175,7 +175,7 @@ def summed_up(
     ).result()
 
 
-def _with_idle_luns(impact: Impact, san: Snapshot, names: Names) -> Impact:
+def _with_idle_luns(impact: Impact, san: SanState, names: Names) -> Impact:
     """Return an answer with what needs its lost LUNs, if none is in use. It stays a "no": a user can come."""
     evidence = Evidence(san.nodes.columns, san.expectations, san.graph.notes, names.blocking, storages=san.storages)
     lost = ((node, loss.luns) for loss in impact.lost for node in loss.nodes)

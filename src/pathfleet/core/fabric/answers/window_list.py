@@ -16,7 +16,7 @@ from pathfleet.core.fabric.model import path_states
 from pathfleet.core.fabric.model.graph import Graph, Part, members, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.naming import Names, part_name, port_with_address
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.report.fabric import is_nvme_over_ip
 from pathfleet.core.text.typed_names import in_order
@@ -24,7 +24,7 @@ from pathfleet.core.text.words import first_few, listed
 from pathfleet.errors import Malformed
 
 
-def planned(san: Snapshot) -> Planned:
+def planned(san: SanState) -> Planned:
     """Return the open windows with their progress, and the `nodes` that are expected to be silent.
 
     For example, a node may be silent while it reboots in a window. But its silence stays a problem if other work
@@ -39,7 +39,7 @@ def planned(san: Snapshot) -> Planned:
     return replace(progress, nodes=progress.nodes - nodes_without_paths, past_outages=past_outages)
 
 
-def all_windows(san: Snapshot, open_windows: Iterable[MaintenanceWindow]) -> list[MaintenanceWindow]:
+def all_windows(san: SanState, open_windows: Iterable[MaintenanceWindow]) -> list[MaintenanceWindow]:
     """Return the open windows, then the ended ones from the latest on. Raises Malformed."""
     if san.windows_trouble:
         raise Malformed(san.windows_trouble)
@@ -62,7 +62,7 @@ def all_windows(san: Snapshot, open_windows: Iterable[MaintenanceWindow]) -> lis
     return windows
 
 
-def _unreliable_paths(san: Snapshot, window: MaintenanceWindow) -> tuple[str, ...]:
+def _unreliable_paths(san: SanState, window: MaintenanceWindow) -> tuple[str, ...]:
     """Return warnings about paths that are back, but that `impact` does not accept as spares."""
     if window.missing:
         return ()
@@ -87,14 +87,14 @@ def _unreliable_paths(san: Snapshot, window: MaintenanceWindow) -> tuple[str, ..
     )
 
 
-def completed(san: Snapshot, window: Window) -> Window:
+def completed(san: SanState, window: Window) -> Window:
     """Fill in a window before it starts: its parts in words, and the paths that must return. Raises NotFound."""
     parts = parts_named(san, window.parts)
     subject = listed(part_name(part, san.graph, san.names) for part in parts)
     return records.with_paths(replace(window, subject=subject), san.graph, parts, san.nodes.hosts)
 
 
-def ports_and_warnings(san: Snapshot, window: MaintenanceWindow) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def ports_and_warnings(san: SanState, window: MaintenanceWindow) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the ports that a window covers, and the warnings before its start."""
     parts = parts_named(san, window.components)
     ports = _covered_ports(parts, san.graph, san.names)

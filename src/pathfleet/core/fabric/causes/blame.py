@@ -14,8 +14,8 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.causes.cover import Suspect
 from pathfleet.core.fabric.causes.replay import History, outdated, replay, with_link_state
-from pathfleet.core.fabric.causes.suspects import Evidence, are_own_links, culprits, suspects
-from pathfleet.core.fabric.model.graph import Graph, Outage, Part, union
+from pathfleet.core.fabric.causes.suspects import Symptoms, are_own_links, culprits, suspects
+from pathfleet.core.fabric.model.graph import ConnectionOutage, Graph, Part, union
 from pathfleet.core.fabric.model.parts import ConnectionSet
 
 
@@ -52,7 +52,7 @@ def _topology(graph: Graph) -> _Topology:
 class Blames(Struct, frozen=True):
     """The blames for outages of the `concerned` connections, with the inputs from which they follow."""
 
-    by_outage: Mapping[Outage, tuple[Blame, ...]]
+    by_outage: Mapping[ConnectionOutage, tuple[Blame, ...]]
     concerned: ConnectionSet
     history: History
     topology: _Topology
@@ -61,12 +61,14 @@ class Blames(Struct, frozen=True):
         """Return whether a graph has the same history and topology."""
         return self.history == History(graph.outages, graph.watched) and self.topology == _topology(graph)
 
-    def grouped(self, outages: Iterable[Outage], replaced: Mapping[str, int]) -> dict[Blame, list[Outage]]:
+    def grouped(
+        self, outages: Iterable[ConnectionOutage], replaced: Mapping[str, int]
+    ) -> dict[Blame, list[ConnectionOutage]]:
         """Return these outages by their blame.
 
         `replaced`: by id, when an admin replaced a part. Earlier outages no longer count against it.
         """
-        by_blame = defaultdict[Blame, list[Outage]](list)
+        by_blame = defaultdict[Blame, list[ConnectionOutage]](list)
         # thousands of outages in a row can have the same blames
         for blames, run in groupby(outages, key=self.by_outage.__getitem__):
             run_outages = list(run)
@@ -78,19 +80,25 @@ class Blames(Struct, frozen=True):
         return by_blame
 
 
-def _since_replacement(outages: Iterable[Outage], blame: Blame, replaced: Mapping[str, int]) -> list[Outage]:
+def _since_replacement(
+    outages: Iterable[ConnectionOutage], blame: Blame, replaced: Mapping[str, int]
+) -> list[ConnectionOutage]:
     """Return the outages that began after the last replacement of any part that a blame names."""
     replaced_at = max(replaced.get(part.id, -1) for part in (blame.part, *blame.others))
     return [outage for outage in outages if outage.start > replaced_at]
 
 
-def blamed_parts(graph: Graph, outages: Iterable[Outage], concerned: ConnectionSet) -> dict[Blame, list[Outage]]:
+def blamed_parts(
+    graph: Graph, outages: Iterable[ConnectionOutage], concerned: ConnectionSet
+) -> dict[Blame, list[ConnectionOutage]]:
     """Return the outages of the `concerned` connections by the part that explains them, unless it was replaced."""
     relevant = [outage for outage in outages if outage.over & concerned]
     return follow_blames(None, graph, relevant, concerned).grouped(relevant, graph.notes.replaced)
 
 
-def follow_blames(before: Blames | None, graph: Graph, outages: Iterable[Outage], concerned: ConnectionSet) -> Blames:
+def follow_blames(
+    before: Blames | None, graph: Graph, outages: Iterable[ConnectionOutage], concerned: ConnectionSet
+) -> Blames:
     """Return the blames for these outages of the `concerned` connections. `before` only saves work."""
     history = History(graph.outages, graph.watched)
     topology = _topology(graph)
@@ -103,7 +111,9 @@ def follow_blames(before: Blames | None, graph: Graph, outages: Iterable[Outage]
     return Blames(by_outage, concerned, history, topology)
 
 
-def _still_valid(before: Blames, history: History, concerned: ConnectionSet) -> dict[Outage, tuple[Blame, ...]]:
+def _still_valid(
+    before: Blames, history: History, concerned: ConnectionSet
+) -> dict[ConnectionOutage, tuple[Blame, ...]]:
     """Return the former blames that can be reused with a new history and new `concerned` connections."""
     valid = dict(before.by_outage)
     for outage in outdated(before.history, history):
@@ -116,8 +126,8 @@ def _still_valid(before: Blames, history: History, concerned: ConnectionSet) -> 
 
 
 def _blame_outages(
-    graph: Graph, outages: Iterable[Outage], concerned: ConnectionSet
-) -> dict[Outage, tuple[Blame, ...]]:
+    graph: Graph, outages: Iterable[ConnectionOutage], concerned: ConnectionSet
+) -> dict[ConnectionOutage, tuple[Blame, ...]]:
     """Return the blames for each outage, among the parts that the `concerned` connections may use."""
     parts_by_node = defaultdict[str | None, list[Part]](list)
     for part in _possibly_used(graph.parts.values(), concerned):
@@ -125,13 +135,13 @@ def _blame_outages(
     shared_parts = parts_by_node[None]
 
     by_outage = {}
-    by_symptoms: dict[tuple[ConnectionSet, Evidence], tuple[Blame, ...]] = {}
-    for outage, evidence in replay(graph, outages):
-        symptoms = outage.over, evidence
-        if symptoms not in by_symptoms:
+    by_symptoms: dict[tuple[ConnectionSet, Symptoms], tuple[Blame, ...]] = {}
+    for outage, symptoms in replay(graph, outages):
+        key = outage.over, symptoms
+        if key not in by_symptoms:
             parts = _possibly_used(parts_by_node[outage.node] + shared_parts, outage.over)
-            by_symptoms[symptoms] = tuple(_blame_loss(graph, parts, outage.over, evidence))
-        by_outage[outage] = by_symptoms[symptoms]
+            by_symptoms[key] = tuple(_blame_loss(graph, parts, outage.over, symptoms))
+        by_outage[outage] = by_symptoms[key]
     return by_outage
 
 
@@ -140,19 +150,19 @@ def _possibly_used(parts: Iterable[Part], connections: ConnectionSet) -> list[Pa
     return [part for part in parts if (part.through | part.maybe) & connections]
 
 
-def _blame_loss(graph: Graph, parts: Iterable[Part], lost: ConnectionSet, evidence: Evidence) -> Iterator[Blame]:
+def _blame_loss(graph: Graph, parts: Iterable[Part], lost: ConnectionSet, symptoms: Symptoms) -> Iterator[Blame]:
     """Yield the fewest parts that explain the `lost` connections of one node.
 
     Hosts cannot see every switch and controller. For example, two ports of an array that fail together probably share
     an unseen controller. Then the array is blamed `partly`, in place of each port.
     """
-    all_suspects = list(suspects(graph, parts, evidence))
+    all_suspects = list(suspects(graph, parts, symptoms))
     candidates = [suspect for suspect in all_suspects if suspect.covers & lost]
     explainable = union(suspect.covers for suspect in candidates)
-    for culprit, alternatives in culprits(graph, explainable, candidates, evidence):
+    for culprit, alternatives in culprits(graph, explainable, candidates, symptoms):
         fabric_or_array = _enclosing_part(graph, culprit.part)
-        failed_there = fabric_or_array.through & evidence.down if fabric_or_array else 0
-        if fabric_or_array and failed_there & ~culprit.covers and not are_own_links(graph, failed_there, evidence):
+        failed_there = fabric_or_array.through & symptoms.down if fabric_or_array else 0
+        if fabric_or_array and failed_there & ~culprit.covers and not are_own_links(graph, failed_there, symptoms):
             if fabric_or_array.kind == "array" and _may_end_at_failed_controller(culprit.covers, all_suspects):
                 continue  # that controller explains the loss of this port
             yield Blame(fabric_or_array, partly=True)

@@ -19,7 +19,7 @@ from pathfleet.core.fabric.causes.flapping import Flapping
 from pathfleet.core.fabric.causes.last_reports import is_cleared, widened
 from pathfleet.core.fabric.causes.lun_failures import LunFailure, alua_states
 from pathfleet.core.fabric.causes.slow import slow_parts
-from pathfleet.core.fabric.causes.suspects import Evidence, culprits, suspects
+from pathfleet.core.fabric.causes.suspects import Symptoms, culprits, suspects
 from pathfleet.core.fabric.model import path_states
 from pathfleet.core.fabric.model.graph import Graph, Part, members, union
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, mode_of
@@ -100,11 +100,11 @@ def _down_causes(graph: Graph) -> Iterator[Cause]:
     down = graph.down & ~graph.idle  # idle ones only lack a login, which has its own cause
     if not down:
         return
-    evidence = Evidence(down, works=graph.current & ~graph.down, linked=graph.linked, unlinked=graph.unlinked)
-    possible = suspects(graph, graph.parts.values(), evidence)
+    symptoms = Symptoms(down, works=graph.current & ~graph.down, linked=graph.linked, unlinked=graph.unlinked)
+    possible = suspects(graph, graph.parts.values(), symptoms)
     candidates = [candidate for candidate in possible if not is_cleared(graph, candidate)]
-    by_current_reports = culprits(graph, down, candidates, evidence)
-    for culprit, alternatives in widened(graph, by_current_reports, candidates, evidence):
+    by_current_reports = culprits(graph, down, candidates, symptoms)
+    for culprit, alternatives in widened(graph, by_current_reports, candidates, symptoms):
         state: State = "isolated" if culprit.isolated else "down"
         yield _part_cause(Mode.DOWN, state, culprit.part, culprit.covers, alternatives)
 

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.causes.blame import Blame, Blames, follow_blames
 from pathfleet.core.fabric.causes.clocks import on_one_clock
 from pathfleet.core.fabric.causes.replay import TOGETHER_SECONDS
-from pathfleet.core.fabric.model.graph import Graph, Outage, Part, union
+from pathfleet.core.fabric.model.graph import ConnectionOutage, Graph, Part, union
 from pathfleet.core.fabric.model.parts import ConnectionSet
 from pathfleet.core.wire.wire import REFRESH, STALE
 
@@ -122,7 +122,7 @@ def _follow_tally(before: _Tally | None, graph: Graph, now: float) -> _Tally | N
     return _Tally(candidates, blames, recent, replaced)
 
 
-def _losses(outages: Iterable[Outage]) -> list[Outage]:
+def _losses(outages: Iterable[ConnectionOutage]) -> list[ConnectionOutage]:
     """Return the outages that count against a part."""
     return [outage for outage in outages if not outage.found]
 
@@ -130,7 +130,7 @@ def _losses(outages: Iterable[Outage]) -> list[Outage]:
 def _younger_than(seconds: float, graph: Graph, now: float) -> slice:
     """Return the positions of the outages below this age. A node's clock may be ahead by up to `STALE` seconds."""
 
-    def seconds_from_now(outage: Outage) -> float:
+    def seconds_from_now(outage: ConnectionOutage) -> float:
         return outage.start - now
 
     first = bisect_right(graph.outages, -seconds, key=seconds_from_now)
@@ -138,7 +138,7 @@ def _younger_than(seconds: float, graph: Graph, now: float) -> slice:
     return slice(first, end)
 
 
-def _lost_repeatedly(outages: Iterable[Outage]) -> ConnectionSet:
+def _lost_repeatedly(outages: Iterable[ConnectionOutage]) -> ConnectionSet:
     """Return the connections that were lost at least `_MIN_LOSSES` times."""
     # item N holds the connections that were lost more than N times
     lost_more_than = [0] * _MIN_LOSSES
@@ -151,7 +151,7 @@ def _lost_repeatedly(outages: Iterable[Outage]) -> ConnectionSet:
     return lost_more_than[-1]
 
 
-def _candidate(blame: Blame, outages: Sequence[Outage]) -> Flapping:
+def _candidate(blame: Blame, outages: Sequence[ConnectionOutage]) -> Flapping:
     """Return the losses of the part that is blamed for these outages, and until when they make it flap."""
     through = blame.part.through
     if blame.partly:  # something unseen within a fabric or array failed, and the rest is sound
@@ -160,7 +160,7 @@ def _candidate(blame: Blame, outages: Sequence[Outage]) -> Flapping:
     return Flapping(blame, through, times, until=max(_end_of_burst(times), _end_of_recurrence(times)))
 
 
-def _loss_times(outages: Iterable[Outage], part: Part) -> tuple[int, ...]:
+def _loss_times(outages: Iterable[ConnectionOutage], part: Part) -> tuple[int, ...]:
     """Return the time of each loss of a part once, however many nodes noticed it.
 
     An outage is a new loss if it comes much later than the last one, or takes one of its connections again.

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.cover import Explanation, Suspect
 from pathfleet.core.fabric.causes.replay import TOGETHER_SECONDS
-from pathfleet.core.fabric.causes.suspects import Evidence, suspects
+from pathfleet.core.fabric.causes.suspects import Symptoms, suspects
 from pathfleet.core.fabric.model import path_states
 from pathfleet.core.fabric.model.graph import Graph, members, set_of, union
 from pathfleet.core.fabric.model.parts import ConnectionSet
@@ -40,7 +40,7 @@ def is_cleared(graph: Graph, candidate: Suspect) -> bool:
 
 
 def widened(
-    graph: Graph, explanations: Iterable[Explanation], candidates: Iterable[Suspect], evidence: Evidence
+    graph: Graph, explanations: Iterable[Explanation], candidates: Iterable[Suspect], symptoms: Symptoms
 ) -> Iterable[Explanation]:
     """Return the explanations. A culprit gives way to a candidate that also explains the losses of silent nodes."""
     if not graph.last_down:
@@ -48,18 +48,18 @@ def widened(
     shared = [candidate for candidate in candidates if candidate.part.through & graph.last_down]
     by_id: dict[str, Explanation] = {}
     for explanation in explanations:
-        widest = _widest(graph, explanation, shared, evidence)
+        widest = _widest(graph, explanation, shared, symptoms)
         by_id.setdefault(widest.culprit.part.id, widest)
     return by_id.values()
 
 
-def _widest(graph: Graph, explanation: Explanation, shared: Iterable[Suspect], evidence: Evidence) -> Explanation:
+def _widest(graph: Graph, explanation: Explanation, shared: Iterable[Suspect], symptoms: Symptoms) -> Explanation:
     """Return the suspect that explains the failures of a culprit, and most of those in last reports."""
     culprit, alternatives = explanation
     rivals = {rival.part.id: rival for rival in shared if not culprit.covers & ~rival.covers}
     if not rivals:
         return explanation
-    with_last = _with_last_reports(graph, culprit.covers, evidence)
+    with_last = _with_last_reports(graph, culprit.covers, symptoms)
     possible = suspects(graph, (rival.part for rival in rivals.values()), with_last)
     confirmed = [rival for rival in possible if rival.covers & graph.last_down]
     best = min(confirmed, key=lambda rival: (-rival.covers.bit_count(), rival.order), default=culprit)
@@ -69,8 +69,8 @@ def _widest(graph: Graph, explanation: Explanation, shared: Iterable[Suspect], e
     return Explanation(rivals[best.part.id], others)
 
 
-def _with_last_reports(graph: Graph, failed: ConnectionSet, evidence: Evidence) -> Evidence:
-    """Add the evidence of the silent nodes that still reported when these connections failed."""
+def _with_last_reports(graph: Graph, failed: ConnectionSet, symptoms: Symptoms) -> Symptoms:
+    """Add the symptoms of the silent nodes that still reported when these connections failed."""
     lasting = [outage for outage in graph.outages if outage.end == math.inf]
     began = max((outage.start for outage in lasting if outage.over & failed), default=0)
     witnesses = 0
@@ -84,4 +84,4 @@ def _with_last_reports(graph: Graph, failed: ConnectionSet, evidence: Evidence) 
     lost_later = witnesses & union(outage.over for outage in lasting if outage.start > began + TOGETHER_SECONDS)
     witnesses &= ~set_of(number for number in members(lost_later) if graph.connections[number].session == GONE)
     down = witnesses & graph.last_down
-    return replace(evidence, down=evidence.down | down, works=evidence.works | (witnesses & ~down))
+    return replace(symptoms, down=symptoms.down | down, works=symptoms.works | (witnesses & ~down))

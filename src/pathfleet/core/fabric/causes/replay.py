@@ -17,8 +17,8 @@ from typing import Final, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.causes.suspects import Evidence
-from pathfleet.core.fabric.model.graph import Graph, Outage, union
+from pathfleet.core.fabric.causes.suspects import Symptoms
+from pathfleet.core.fabric.model.graph import ConnectionOutage, Graph, union
 from pathfleet.core.fabric.model.parts import ConnectionSet
 
 #: Nodes notice one failure within this time: timeouts of sessions, path checkers and clocks differ.
@@ -29,7 +29,7 @@ _START: Final = attrgetter("start")
 class History(Struct, frozen=True):
     """The past outages, the oldest first, and by node the period in which it recorded all of its outages."""
 
-    outages: tuple[Outage, ...]
+    outages: tuple[ConnectionOutage, ...]
     watched: Mapping[str, tuple[float, float]]
 
 
@@ -59,19 +59,19 @@ class _Moment(Struct, frozen=True):
     watched: ConnectionSet
 
 
-def replay(graph: Graph, outages: Iterable[Outage]) -> Iterator[tuple[Outage, Evidence]]:
+def replay(graph: Graph, outages: Iterable[ConnectionOutage]) -> Iterator[tuple[ConnectionOutage, Symptoms]]:
     """Yield each of these outages with the state of all connections at its start."""
-    outages_by_node = defaultdict[str, list[Outage]](list)
+    outages_by_node = defaultdict[str, list[ConnectionOutage]](list)
     for outage in graph.outages:
         outages_by_node[outage.node].append(outage)
     onsets = {outage: _onset(outage, outages_by_node[outage.node]) for outage in outages}
     cluster_moments = _cluster_moments(graph, set(onsets.values()))
     for outage, onset in onsets.items():
         node_moment = _node_moment(graph, outage, outages_by_node[outage.node])
-        yield outage, _evidence(graph, cluster_moments[onset], node_moment)
+        yield outage, _symptoms(graph, cluster_moments[onset], node_moment)
 
 
-def _onset(outage: Outage, node_outages: Sequence[Outage]) -> _Onset:
+def _onset(outage: ConnectionOutage, node_outages: Sequence[ConnectionOutage]) -> _Onset:
     """Return the period in which failures on other nodes count as simultaneous with an outage.
 
     It extends `TOGETHER_SECONDS` to each side, but at most halfway to another outage of the same connections.
@@ -89,12 +89,12 @@ def _onset(outage: Outage, node_outages: Sequence[Outage]) -> _Onset:
     return _Onset(earliest, outage.start, latest)
 
 
-def _neighborhood(outage: Outage) -> _Period:
+def _neighborhood(outage: ConnectionOutage) -> _Period:
     """Return the period in which another outage must begin for their onsets to overlap."""
     return _Period(outage.start - 2 * TOGETHER_SECONDS, outage.start + 2 * TOGETHER_SECONDS)
 
 
-def _starting_in(period: _Period, outages: Sequence[Outage]) -> slice:
+def _starting_in(period: _Period, outages: Sequence[ConnectionOutage]) -> slice:
     """Return the positions of the sorted outages that begin in a period, including both of its ends."""
     return slice(bisect_left(outages, period.start, key=_START), bisect_right(outages, period.end, key=_START))
 
@@ -106,7 +106,7 @@ def _cluster_moments(graph: Graph, onsets: Iterable[_Onset]) -> dict[_Onset, _Mo
     its time.
     """
     moments = {}
-    began_earlier: list[Outage] = []
+    began_earlier: list[ConnectionOutage] = []
     next_index = 0  # into `graph.outages`, which is sorted by start
     for onset in sorted(onsets):
         within_onset = _starting_in(_Period(onset.earliest, onset.latest), graph.outages)
@@ -127,7 +127,7 @@ def _watched_during(graph: Graph, onset: _Onset) -> ConnectionSet:
     return union(map(graph.of_node, nodes))
 
 
-def _node_moment(graph: Graph, outage: Outage, node_outages: Iterable[Outage]) -> _Moment:
+def _node_moment(graph: Graph, outage: ConnectionOutage, node_outages: Iterable[ConnectionOutage]) -> _Moment:
     """Return the state of a node's connections when one of its outages began.
 
     Its other outages count if they overlap this one, and begin less than `TOGETHER_SECONDS` after it. An exact
@@ -139,7 +139,7 @@ def _node_moment(graph: Graph, outage: Outage, node_outages: Iterable[Outage]) -
     return _moment([outage, *overlapping], new_since=earliest, watched=graph.of_node(outage.node))
 
 
-def _moment(ongoing: Iterable[Outage], new_since: float, watched: ConnectionSet) -> _Moment:
+def _moment(ongoing: Iterable[ConnectionOutage], new_since: float, watched: ConnectionSet) -> _Moment:
     """Return the state of connections during these outages.
 
     All count as down. Only those that began from `new_since` on also count as failed, unless they were planned or
@@ -157,8 +157,8 @@ def _moment(ongoing: Iterable[Outage], new_since: float, watched: ConnectionSet)
     return _Moment(down | unlinked, failed, unlinked, watched)
 
 
-def _evidence(graph: Graph, cluster: _Moment, node: _Moment) -> Evidence:
-    """Return the evidence at the start of an outage: from `node` for its own node, from `cluster` for the others.
+def _symptoms(graph: Graph, cluster: _Moment, node: _Moment) -> Symptoms:
+    """Return the symptoms at the start of an outage: from `node` for its own node, from `cluster` for the others.
 
     Only new failures need an explanation. A connection that was down already neither accuses nor clears a part.
     """
@@ -169,7 +169,7 @@ def _evidence(graph: Graph, cluster: _Moment, node: _Moment) -> Evidence:
     unlinked = (cluster.unlinked & other_nodes) | node.unlinked
     watched = cluster.watched | own_connections
     kept_link = failed & ~unlinked & with_link_state(graph)
-    return Evidence(down=failed, works=watched & ~down, linked=kept_link, unlinked=unlinked)
+    return Symptoms(down=failed, works=watched & ~down, linked=kept_link, unlinked=unlinked)
 
 
 def with_link_state(graph: Graph) -> ConnectionSet:
@@ -177,7 +177,7 @@ def with_link_state(graph: Graph) -> ConnectionSet:
     return graph.linked | graph.unlinked
 
 
-def outdated(before: History, after: History) -> Iterator[Outage]:
+def outdated(before: History, after: History) -> Iterator[ConnectionOutage]:
     """Yield the former outages that are gone, or for which `replay` can now find other evidence."""
     former = set(before.outages)
     present = set(after.outages)
@@ -192,7 +192,7 @@ def outdated(before: History, after: History) -> Iterator[Outage]:
         position = max(position, affected.stop)
 
 
-def _changed_by_outages(added: set[Outage], removed: set[Outage]) -> Iterator[_Period]:
+def _changed_by_outages(added: set[ConnectionOutage], removed: set[ConnectionOutage]) -> Iterator[_Period]:
     """Yield the periods whose evidence changes because these outages were added to the history, or removed.
 
     An outage is evidence around its start, and for as long as it lasts. One that merely ended is in both sets: removed

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.causes import Cause, shows_only_sessions
 from pathfleet.core.fabric.model import path_states
-from pathfleet.core.fabric.model.graph import Graph, Outage, members, union
+from pathfleet.core.fabric.model.graph import ConnectionOutage, Graph, members, union
 from pathfleet.core.fabric.model.parts import ConnectionSet
 from pathfleet.core.report.fabric import GONE, UNTOLD
 from pathfleet.core.wire.cluster_size import SMALL
@@ -123,7 +123,7 @@ def _visible_states(
 
 def _reported_losses(causes: Sequence[Cause], graph: Graph) -> dict[str, int]:
     """Return by id the `reported_loss` of the causes whose node has seen them begin."""
-    lasting = defaultdict[str | None, list[Outage]](list)
+    lasting = defaultdict[str | None, list[ConnectionOutage]](list)
     for outage in graph.outages:
         if outage.end == math.inf and not outage.found:
             lasting[outage.node].append(outage)

@@ -18,7 +18,7 @@ _UNLINKED_PER_LINKED: Final = 3
 _VIRTUAL_TIEBREAK: Final = 0.001
 
 
-class Evidence(Struct, frozen=True):
+class Symptoms(Struct, frozen=True):
     """Connections that are down and that work, and those whose initiator port has link or has none."""
 
     down: ConnectionSet
@@ -27,27 +27,27 @@ class Evidence(Struct, frozen=True):
     unlinked: ConnectionSet
 
 
-def suspects(graph: Graph, parts: Iterable[Part], evidence: Evidence) -> Iterator[Suspect]:
+def suspects(graph: Graph, parts: Iterable[Part], symptoms: Symptoms) -> Iterator[Suspect]:
     """Yield the parts without a working connection, each with the failures that it explains.
 
     If an initiator port has no link, its first hop failed. If it has link, something behind the first hop failed.
     """
     for part in parts:
-        has_failed = part.through & evidence.down and not part.through & evidence.works
+        has_failed = part.through & symptoms.down and not part.through & symptoms.works
         if not has_failed or part.id == DIRECT_CABLES:
             continue
-        kept_link = _has_kept_link(graph, part, evidence)
-        covers = _explained_failures(graph, part, evidence, kept_link=kept_link)
+        kept_link = _has_kept_link(graph, part, symptoms)
+        covers = _explained_failures(graph, part, symptoms, kept_link=kept_link)
         if covers:
             yield _weighed_if_virtual(graph, suspect(part, covers, isolated=kept_link))
 
 
 def culprits(
-    graph: Graph, failed: ConnectionSet, candidates: Collection[Suspect], evidence: Evidence
+    graph: Graph, failed: ConnectionSet, candidates: Collection[Suspect], symptoms: Symptoms
 ) -> Iterator[Explanation]:
     """Yield the fewest suspects that explain failures. For the lost links of one node, an array is only possible."""
     for culprit, alternatives in explained(failed, candidates):
-        if culprit.part.kind not in AT_ARRAY or not are_own_links(graph, culprit.covers, evidence):
+        if culprit.part.kind not in AT_ARRAY or not are_own_links(graph, culprit.covers, symptoms):
             yield Explanation(culprit, alternatives)
             continue
         at_node = [rival for rival in candidates if rival.part.kind in AT_NODE and not rival.covers & ~culprit.covers]
@@ -55,25 +55,25 @@ def culprits(
             yield Explanation(own, (*own_alternatives, culprit.part))
 
 
-def are_own_links(graph: Graph, failed: ConnectionSet, evidence: Evidence) -> bool:
+def are_own_links(graph: Graph, failed: ConnectionSet, symptoms: Symptoms) -> bool:
     """Return whether connections all lost their link on one node, and are not known to be cables to the array."""
     direct_cables = graph.parts.get(DIRECT_CABLES)
     if direct_cables and failed & direct_cables.through:
         return False
-    unlinked_on_node = evidence.unlinked & graph.of_node(graph.first_of(failed).node)
+    unlinked_on_node = symptoms.unlinked & graph.of_node(graph.first_of(failed).node)
     return not failed & ~unlinked_on_node
 
 
-def _explained_failures(graph: Graph, part: Part, evidence: Evidence, *, kept_link: bool) -> ConnectionSet:
+def _explained_failures(graph: Graph, part: Part, symptoms: Symptoms, *, kept_link: bool) -> ConnectionSet:
     """Return the connections that can be down because this part failed.
 
     For example, a failed array port behind a switch explains its connections, except those of an unplugged initiator.
     """
     dependent = part.through
     if part.kind == "switch":
-        dependent |= _cut_if_core_switch(graph, part, evidence)
-    unlinked_by_others = _unlinked_by_others(graph, part, dependent & evidence.unlinked, kept_link=kept_link)
-    return dependent & evidence.down & ~unlinked_by_others
+        dependent |= _cut_if_core_switch(graph, part, symptoms)
+    unlinked_by_others = _unlinked_by_others(graph, part, dependent & symptoms.unlinked, kept_link=kept_link)
+    return dependent & symptoms.down & ~unlinked_by_others
 
 
 def _unlinked_by_others(graph: Graph, part: Part, unlinked: ConnectionSet, *, kept_link: bool) -> ConnectionSet:
@@ -101,20 +101,20 @@ def _weighed_if_virtual(graph: Graph, candidate: Suspect) -> Suspect:
     return replace(candidate, weight=candidate.weight + adjustment)
 
 
-def _has_kept_link(graph: Graph, part: Part, evidence: Evidence) -> bool:
+def _has_kept_link(graph: Graph, part: Part, symptoms: Symptoms) -> bool:
     """Return whether a failed first hop still has link, so that it is cut off rather than down.
 
     For a part of a node, one link is enough. A switch or fabric counts as down once three quarters of its initiators
     have none, because a few ports can still claim a link.
     """
     with_part_as_first_hop = part.first
-    failed = with_part_as_first_hop & evidence.down
-    if not failed & evidence.linked:
+    failed = with_part_as_first_hop & symptoms.down
+    if not failed & symptoms.linked:
         return False
     if part.kind not in ("switch", "fabric"):
         return True
-    ports_with_link = _count_physical_ports(graph, failed & evidence.linked)
-    ports_without_link = _count_physical_ports(graph, failed & evidence.unlinked)
+    ports_with_link = _count_physical_ports(graph, failed & symptoms.linked)
+    ports_without_link = _count_physical_ports(graph, failed & symptoms.unlinked)
     return ports_without_link < _UNLINKED_PER_LINKED * ports_with_link
 
 
@@ -128,7 +128,7 @@ def _count_physical_ports(graph: Graph, connections: ConnectionSet) -> int:
     return len(ports)
 
 
-def _cut_if_core_switch(graph: Graph, failed_switch: Part, evidence: Evidence) -> ConnectionSet:
+def _cut_if_core_switch(graph: Graph, failed_switch: Part, symptoms: Symptoms) -> ConnectionSet:
     """Return the connections between two other switches that a failed switch may have cut.
 
     Hosts see only the edge switches: their own, and that of the array. If no connection between two edge switches
@@ -138,5 +138,5 @@ def _cut_if_core_switch(graph: Graph, failed_switch: Part, evidence: Evidence) -
     if not may_cross_it_unseen:
         return 0
     edge_to_edge = [part.through for part in graph.parts.values() if part.kind == "switch-link"]
-    between_separated_edges = union(connections for connections in edge_to_edge if not connections & evidence.works)
+    between_separated_edges = union(connections for connections in edge_to_edge if not connections & symptoms.works)
     return may_cross_it_unseen & between_separated_edges

@@ -1,7 +1,7 @@
 """The last known paths of nodes whose paths are unknown now. They can forbid work on a part, but never allow it.
 
-A *testimony* is a node's last report of its paths. A map is *unreadable* if the node has or had it, but that report
-lacks its WWID. A *profile* has the path states of a LUN, one letter for each connection: `uu` is two usable paths.
+A map is *unreadable* if the node has or had it, but the node's last report of its paths lacks the WWID.
+A *path pattern* has the path states of a LUN, one letter for each connection: `uu` is two usable paths.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from pathfleet.core.fabric.impact.answer import Answer, Impact, harmful_losses, 
 from pathfleet.core.fabric.impact.impact import answers, impact
 from pathfleet.core.fabric.impact.removal import nodes_in_maintenance
 from pathfleet.core.fabric.impact.residents import last_disks, last_users, luns_used_by, narrowed_to
-from pathfleet.core.fabric.model.graph import Graph, LunGroup, Part, Testimony, members, union
+from pathfleet.core.fabric.model.graph import Graph, LunGroup, Part, ReportedConnections, members, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.lun_groups import group_of, with_empty_paths
 from pathfleet.core.fabric.model.parts import ConnectionSet
 from pathfleet.core.report.cause_users import UsedDisk
 from pathfleet.core.report.examination import mark, split
-from pathfleet.core.report.fabric import FabricReport, profiles_of
+from pathfleet.core.report.fabric import FabricReport, path_patterns_of
 from pathfleet.core.report.report import NO_MAP, MapReport
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
@@ -37,7 +37,7 @@ class LastKnown:
     def __init__(
         self,
         graph: Graph,
-        nodes: Iterable[tuple[Testimony, Host, Mapping[str, MapReport]]],
+        nodes: Iterable[tuple[ReportedConnections, Host, Mapping[str, MapReport]]],
         causes: Sequence[Cause],
         now: float,
     ) -> None:
@@ -46,18 +46,18 @@ class LastKnown:
         groups: list[LunGroup] = []
         disks: list[tuple[UsedDisk, ConnectionSet]] = []
         treated_as_current = graph.current
-        for testimony, host, former_maps in nodes:
+        for reported, host, former_maps in nodes:
             connections = graph.of_node(host.node)
             if not connections:
                 continue
             treated_as_current |= connections
-            last_groups = _last_groups(testimony, host, former_maps, graph)
+            last_groups = _last_groups(reported, host, former_maps, graph)
             if host.node in in_maintenance:
                 groups += _only_in_use(last_groups, host)
             else:
                 groups += last_groups
-            if not testimony.current:  # otherwise the graph has its disks already
-                disks += last_disks(host.node, testimony.report.bare, graph)
+            if not reported.current:  # otherwise the graph has its disks already
+                disks += last_disks(host.node, reported.report.bare, graph)
 
         self._causes = causes
         #: The SAN with only these LUNs and disks, as if their reports were current. None if there are none.
@@ -114,57 +114,59 @@ def _only_in_use(groups: Iterable[LunGroup], host: Host) -> Iterable[LunGroup]:
 
 
 def _last_groups(
-    testimony: Testimony, host: Host, former_maps: Mapping[str, MapReport], graph: Graph
+    reported: ReportedConnections, host: Host, former_maps: Mapping[str, MapReport], graph: Graph
 ) -> Iterator[LunGroup]:
     """Yield the LUNs of a node that the graph leaves out, grouped by their last reported paths."""
     first_connection = next(members(graph.of_node(host.node)))
-    for profile, luns in _left_out_profiles(testimony, host, former_maps):
-        group = group_of(host.node, profile, luns, first_connection)
+    for path_pattern, luns in _left_out_path_patterns(reported, host, former_maps):
+        group = group_of(host.node, path_pattern, luns, first_connection)
         group = replace(group, returning=0)  # an old report cannot promise that a path is about to return
-        yield from with_empty_paths(group, testimony, first_connection)
+        yield from with_empty_paths(group, reported, first_connection)
 
 
-def _left_out_profiles(
-    testimony: Testimony, host: Host, former_maps: Mapping[str, MapReport]
+def _left_out_path_patterns(
+    reported: ReportedConnections, host: Host, former_maps: Mapping[str, MapReport]
 ) -> Iterator[tuple[str, tuple[str, ...]]]:
-    """Yield pairs of a profile and its WWIDs, for the LUNs of a stale report and for unreadable maps."""
-    report = testimony.report
-    is_report_in_graph = testimony.current and testimony.wwids is not None
+    """Yield pairs of a path pattern and its WWIDs, for the LUNs of a stale report and for unreadable maps."""
+    report = reported.report
+    is_report_in_graph = reported.current and reported.wwids is not None
     if not is_report_in_graph:
-        yield from profiles_of(report, testimony.wwids or ())
+        yield from path_patterns_of(report, reported.wwids or ())
 
-    unreadable = _unreadable_maps(testimony, {**former_maps, **host.maps})
+    unreadable = _unreadable_maps(reported, {**former_maps, **host.maps})
     if not unreadable:
         return
-    if _may_know_unreadable_maps(testimony):
-        yield from _last_profiles(unreadable, report)
+    if _may_know_unreadable_maps(reported):
+        yield from _last_path_patterns(unreadable, report)
     elif host.is_silent:
         # assume the best case: work that harms the maps even then must be refused
         all_paths_usable = "u" * len(report.nexuses)
         yield all_paths_usable, tuple(sorted(unreadable.values()))
 
 
-def _unreadable_maps(testimony: Testimony, maps: Mapping[str, MapReport]) -> dict[str, str]:
+def _unreadable_maps(reported: ReportedConnections, maps: Mapping[str, MapReport]) -> dict[str, str]:
     """Return the WWIDs of the maps that a node's report of paths does not cover, by their marks (checksums)."""
     mapped = {wwid for wwid, map_ in maps.items() if map_.state != NO_MAP}
-    return {mark(wwid): wwid for wwid in mapped.difference(testimony.wwids or ())}
+    return {mark(wwid): wwid for wwid in mapped.difference(reported.wwids or ())}
 
 
-def _last_profiles(wwid_by_mark: Mapping[str, str], report: FabricReport) -> Iterator[tuple[str, tuple[str, ...]]]:
-    """Yield the path states that a node remembers of these unreadable maps, each as a profile with its WWIDs.
+def _last_path_patterns(
+    wwid_by_mark: Mapping[str, str], report: FabricReport
+) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """Yield the path states that a node remembers of these unreadable maps, each as a path pattern with its WWIDs.
 
-    A report names the LUNs of a profile by marks: checksums of WWIDs.
+    A report names the LUNs of a path pattern by marks: checksums of WWIDs.
     """
-    for profile, marks in report.last:
+    for path_pattern, marks in report.last:
         luns = sorted(wwid_by_mark[lun_mark] for lun_mark in split(marks) if lun_mark in wwid_by_mark)
-        if luns or not marks:  # a profile without marks can belong to any of them
-            yield profile, tuple(luns)
+        if luns or not marks:  # a path pattern without marks can belong to any of them
+            yield path_pattern, tuple(luns)
 
 
-def _may_know_unreadable_maps(testimony: Testimony) -> bool:
+def _may_know_unreadable_maps(reported: ReportedConnections) -> bool:
     """Return whether a node may know the path states of its unreadable maps."""
-    if testimony.wwids is None:
-        return True  # any profile in its report can belong to them
-    has_remembered_states = bool(testimony.report.last)
-    is_report_incomplete = bool(testimony.report.omitted)
+    if reported.wwids is None:
+        return True  # any path pattern in its report can belong to them
+    has_remembered_states = bool(reported.report.last)
+    is_report_incomplete = bool(reported.report.omitted)
     return has_remembered_states or is_report_incomplete

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.impact.answer import Doubt, Impact
 from pathfleet.core.fabric.impact.takeover import Rerouting
 from pathfleet.core.fabric.model import path_states
-from pathfleet.core.fabric.model.graph import Graph, Part, Testimony, members, set_of, union
+from pathfleet.core.fabric.model.graph import Graph, Part, ReportedConnections, members, set_of, union
 from pathfleet.core.fabric.model.naming import Names, part_name
 from pathfleet.core.fabric.model.parts import ConnectionSet
 from pathfleet.core.text.typed_names import in_order
@@ -33,9 +33,9 @@ class Unproven(Struct, frozen=True):
 class Partners:
     """What the ALUA states on all nodes prove about controllers."""
 
-    def __init__(self, graph: Graph, testimonies: Iterable[Testimony]) -> None:
+    def __init__(self, graph: Graph, reported_connections: Iterable[ReportedConnections]) -> None:
         self._graph = graph
-        self._testimonies = testimonies
+        self._reported_connections = reported_connections
 
     def unproven(self, parts: Sequence[Part]) -> Unproven | None:
         """Return what depends on a partner that may not work while these parts are taken out, None if nothing does."""
@@ -95,10 +95,10 @@ class Partners:
     def _alua_states(self) -> list[tuple[ConnectionSet, ConnectionSet]]:
         """For each kind of LUN on the nodes that report now, its optimized paths and its other usable ones."""
         states = []
-        for testimony in self._testimonies:
-            if not testimony.current:
+        for reported in self._reported_connections:
+            if not reported.current:
                 continue
-            first = next(members(self._graph.of_node(testimony.node)), 0)
-            for optimized, not_optimized in testimony.report.alua:
+            first = next(members(self._graph.of_node(reported.node)), 0)
+            for optimized, not_optimized in reported.report.alua:
                 states.append((set_of(optimized) << first, set_of(not_optimized) << first))
         return states

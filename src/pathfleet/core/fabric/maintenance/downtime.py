@@ -15,7 +15,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.fabric.maintenance.placement import NodeReports, PlacedWindow, Placement, interface_links
-from pathfleet.core.fabric.model.graph import Graph, Outage, Part, members, set_of, union
+from pathfleet.core.fabric.model.graph import ConnectionOutage, Graph, Part, members, set_of, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.fabric.model.parts import ConnectionSet
@@ -261,7 +261,7 @@ def _outages_beside(connections: ConnectionSet, graph: Graph) -> Iterator[Span]:
             yield Span(other_connections, outage.start, _known_until(outage, graph))
 
 
-def _known_until(outage: Outage, graph: Graph) -> float:
+def _known_until(outage: ConnectionOutage, graph: Graph) -> float:
     """Return the end of an outage. An ongoing one is known only up to the last report of its node."""
     if outage.end != _ONGOING:
         return outage.end
@@ -292,7 +292,7 @@ def past_outage_ends(graph: Graph, connections: ConnectionSet) -> tuple[int, ...
     return tuple(sorted(ends)[-_PAST_KEPT:])
 
 
-def outages_since_start(window: Window, graph: Graph, connections: ConnectionSet) -> list[Outage]:
+def outages_since_start(window: Window, graph: Graph, connections: ConnectionSet) -> list[ConnectionOutage]:
     """Return the outages of these connections that had not ended when the window started.
 
     Earlier outages are recognized by their end times in `window.past`. If that is full, all older ones are past too.

@@ -17,7 +17,7 @@ from pathfleet.core.fabric.maintenance import records
 from pathfleet.core.fabric.maintenance.placement import PlacedWindow, Placement
 from pathfleet.core.fabric.maintenance.window_status import PLANNED, STOP_REMEDY
 from pathfleet.core.fabric.model import path_states
-from pathfleet.core.fabric.model.graph import Graph, Outage
+from pathfleet.core.fabric.model.graph import ConnectionOutage, Graph
 from pathfleet.core.fabric.model.ids import LOGIN
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.causes import CauseEntry, Cells
@@ -26,7 +26,7 @@ from pathfleet.core.report.users import GROUP
 _UNDO_ACTION: Final = "stop its maintenance, and bring it back"
 
 
-def split_outage(outage: Outage, placement: Placement) -> Iterator[Outage]:
+def split_outage(outage: ConnectionOutage, placement: Placement) -> Iterator[ConnectionOutage]:
     """Yield the planned and the unplanned share of an outage.
 
     The loss of a connection is planned if it began while a window for that connection was active.

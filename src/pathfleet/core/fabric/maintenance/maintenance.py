@@ -18,7 +18,7 @@ from pathfleet.core.fabric.maintenance.missing import Shortfall
 from pathfleet.core.fabric.maintenance.placement import NodeReports, PlacedWindow, Placement
 from pathfleet.core.fabric.maintenance.records import NO_HOSTS
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow, Planned
-from pathfleet.core.fabric.model.graph import Graph, Outage, Part, union
+from pathfleet.core.fabric.model.graph import ConnectionOutage, Graph, Part, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.ids import node_id
 from pathfleet.core.fabric.model.naming import UNPLACED, Names, part_name
@@ -58,16 +58,16 @@ class Maintenance:
         absent_parts: list[tuple[int, Part]] = []
         for placed in self._placement.open:
             absent_parts += [(placed.window.id, part) for part in _absent_parts(placed)]
-        outages: list[Outage] = []
+        outages: list[ConnectionOutage] = []
         for outage in self._graph.outages:
             outages += explained.split_outage(outage, self._placement)
         return replace(self._graph, held=tuple(absent_parts), outages=tuple(outages))
 
-    def unplanned(self, outage: Outage) -> list[Outage]:
+    def unplanned(self, outage: ConnectionOutage) -> list[ConnectionOutage]:
         """Return the share of an outage that no window explains."""
         return [share for share in explained.split_outage(outage, self._placement) if share.window is None]
 
-    def without_work(self, outages: Sequence[Outage]) -> set[int]:
+    def without_work(self, outages: Sequence[ConnectionOutage]) -> set[int]:
         """Return the numbers of the windows whose parts were down neither at once nor in turn."""
         numbers = set()
         for placed in self._placement.windows:

@@ -25,7 +25,7 @@ from pathfleet.core.fabric.maintenance.downtime import outages_since_start
 from pathfleet.core.fabric.maintenance.placement import PlacedWindow, Placement
 from pathfleet.core.fabric.maintenance.window_status import NamedOutage
 from pathfleet.core.fabric.model import path_states
-from pathfleet.core.fabric.model.graph import LunGroup, Outage, members, union
+from pathfleet.core.fabric.model.graph import ConnectionOutage, LunGroup, members, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.naming import Names
 from pathfleet.core.fabric.model.parts import ConnectionSet
@@ -140,7 +140,7 @@ class _Evidence:
         self._worked_before: dict[str, ConnectionSet] = {}
         for hex_set, luns in placed.window.worked:
             self._worked_before |= dict.fromkeys(luns, placed.connections_at(hex_set))
-        self._outages_by_node = defaultdict[str, list[Outage]](list)
+        self._outages_by_node = defaultdict[str, list[ConnectionOutage]](list)
         for outage in outages_since_start(placed.window, self._graph, connections=-1):
             if not self._is_past(outage):
                 self._outages_by_node[outage.node].append(outage)
@@ -233,7 +233,7 @@ class _Evidence:
                 luns_by_paths[paths].append(wwid)
         return luns_by_paths
 
-    def _is_past(self, outage: Outage) -> bool:
+    def _is_past(self, outage: ConnectionOutage) -> bool:
         """Return whether an outage had ended before the window. A step of the clock can date its end much later."""
         if outage.over & self._placed.possibly_affected or outage.end == _ONGOING:
             return False  # the window has noted which outages of its own connections had ended
@@ -271,7 +271,7 @@ class _Evidence:
         return int(last_loss) if last_loss >= self._placed.window.start else None
 
 
-def _all_down(paths: ConnectionSet, outages: Sequence[Outage]) -> Iterator[tuple[int, float]]:
+def _all_down(paths: ConnectionSet, outages: Sequence[ConnectionOutage]) -> Iterator[tuple[int, float]]:
     """Yield the start and the end of each time at which a failure took the last of these connections of a node."""
     outages = [outage for outage in outages if outage.over & paths]
     for start in {outage.start for outage in outages if not outage.found}:
@@ -279,11 +279,11 @@ def _all_down(paths: ConnectionSet, outages: Sequence[Outage]) -> Iterator[tuple
             yield start, min(outage.end for outage in outages if _includes(outage, start))
 
 
-def _were_down(connections: ConnectionSet, outages: Iterable[Outage], time: int) -> bool:
+def _were_down(connections: ConnectionSet, outages: Iterable[ConnectionOutage], time: int) -> bool:
     return not connections & ~union(outage.over for outage in outages if _includes(outage, time))
 
 
-def _includes(outage: Outage, time: int) -> bool:
+def _includes(outage: ConnectionOutage, time: int) -> bool:
     """Return whether an outage lasted at a time. A loss for less than a second ends when it starts."""
     return outage.start <= time < outage.end or (outage.start == time and not outage.found)
 

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from pathfleet.core.fabric.model.grouping import DisjointSets, GroupNames, match_stored_names, table_of_names
-from pathfleet.core.report.fabric import FabricReport, Target, portal_of, profiles_of, targets_of
+from pathfleet.core.report.fabric import FabricReport, Target, path_patterns_of, portal_of, targets_of
 
 
 def detect_arrays(
@@ -28,7 +28,7 @@ def detect_arrays(
     node_names = [(port, target.node) for port, target in targets.items() if target.node]
     for port, node_name in (*other_node_names, *node_names):
         groups.join([f"port {port}", f"node {node_name}"])
-    for ports in (*ports_of_one_array, *ports_of_profiles(reports)):
+    for ports in (*ports_of_one_array, *ports_of_path_patterns(reports)):
         groups.join(f"port {port}" for port in ports)
 
     array_of = {}
@@ -40,23 +40,23 @@ def detect_arrays(
     return array_of
 
 
-def ports_of_profiles(reports: Iterable[FabricReport]) -> set[tuple[str, ...]]:
+def ports_of_path_patterns(reports: Iterable[FabricReport]) -> set[tuple[str, ...]]:
     """Return each combination of target ports over which a node reaches a LUN, or last reached it."""
     combinations = set()
     for report in reports:
-        last_profiles = [profile for profile, _ in report.last]
-        for profile in (*report.profiles, *last_profiles):
-            combinations.add(tuple(target.name for target in targets_of(report, profile)))
+        last_path_patterns = [path_pattern for path_pattern, _ in report.last]
+        for path_pattern in (*report.profiles, *last_path_patterns):
+            combinations.add(tuple(target.name for target in targets_of(report, path_pattern)))
     return combinations
 
 
 def luns_at_ports(report: FabricReport, wwids: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...]]]:
     """Yield target ports with the WWIDs that a node sees there, first those with a map, then those without.
 
-    A map is listed only at its first port, because `ports_of_profiles` already ties its ports together.
+    A map is listed only at its first port, because `ports_of_path_patterns` already ties its ports together.
     """
-    for profile, luns in profiles_of(report, wwids):
-        targets = targets_of(report, profile)
+    for path_pattern, luns in path_patterns_of(report, wwids):
+        targets = targets_of(report, path_pattern)
         if targets:
             yield targets[0].name, luns
     for disk in report.bare:

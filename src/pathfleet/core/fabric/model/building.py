@@ -1,6 +1,6 @@
 """Build the graph of the SAN from the reports of all nodes, and reuse what has not changed since the last graph.
 
-A node's *testimony* is its report of connections, with its LUNs. Its *share* is what that adds to the graph.
+The *share* of a node is what its reported connections and LUNs add to the graph.
 Connections are numbered node by node. For example, if the first node has four, the second has the `start` 4.
 """
 
@@ -15,7 +15,16 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.cabling import Cabling, target_names
 from pathfleet.core.fabric.model.connections import connected_initiators, node_connections, with_parents
-from pathfleet.core.fabric.model.graph import Gap, Graph, LunGroup, Outage, Reusable, Testimony, set_of, union
+from pathfleet.core.fabric.model.graph import (
+    ConnectionOutage,
+    Gap,
+    Graph,
+    LunGroup,
+    ReportedConnections,
+    Reusable,
+    set_of,
+    union,
+)
 from pathfleet.core.fabric.model.lun_groups import gaps, lun_groups
 from pathfleet.core.fabric.model.parts import Connection, ConnectionSet
 from pathfleet.core.fabric.model.timeline import Timeline, node_outages, watched_spans
@@ -46,13 +55,13 @@ class _Measurements(Struct, frozen=True):
 class _NodeShare(Struct, frozen=True):
     """The share of one node in the graph. `start` is the number of its first connection."""
 
-    testimony: Testimony
+    reported: ReportedConnections
     start: int
     connections: tuple[Connection, ...]
     groups: tuple[LunGroup, ...]
     disks: tuple[tuple[UsedDisk, ConnectionSet], ...]
     gaps: tuple[Gap, ...]
-    outages: tuple[Outage, ...]
+    outages: tuple[ConnectionOutage, ...]
     measurements: _Measurements
 
 
@@ -65,7 +74,9 @@ class _Pieces(Reusable):
         self.timeline = timeline
 
 
-def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES, *, previous: Graph | None = None) -> Graph:
+def build(
+    reported_connections: Iterable[ReportedConnections], notes: Notes = NO_NOTES, *, previous: Graph | None = None
+) -> Graph:
     """Return the graph of all published connections.
 
     `previous` only saves time, and can be any graph. If no part has changed, both graphs share one `parts` object.
@@ -74,7 +85,7 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES, *, previous
         before = previous.reusable
     else:
         before = _Pieces(Cabling(), {}, Timeline())
-    cabling = before.cabling.updated(sorted(testimonies, key=lambda testimony: testimony.node), notes)
+    cabling = before.cabling.updated(sorted(reported_connections, key=lambda reported: reported.node), notes)
     shares = _node_shares(cabling, before)
     timeline = before.timeline.updated({node: share.outages for node, share in shares.items()})
     return _assemble(_Pieces(cabling, shares, timeline))
@@ -88,50 +99,52 @@ def _node_shares(cabling: Cabling, before: _Pieces) -> dict[str, _NodeShare]:
     reusable = {} if has_renamed_port else before.shares
     shares = {}
     start = 0
-    for testimony in cabling.testimonies:
-        share = reusable.get(testimony.node)
-        if share is None or share.testimony is not testimony or share.start != start:
-            share = _node_share(testimony, start, names, share)
-        shares[testimony.node] = share
+    for reported in cabling.reported_connections:
+        share = reusable.get(reported.node)
+        if share is None or share.reported is not reported or share.start != start:
+            share = _node_share(reported, start, names, share)
+        shares[reported.node] = share
         start += len(share.connections)
     return shares
 
 
-def _node_share(testimony: Testimony, start: int, names: Mapping[str, str], old: _NodeShare | None) -> _NodeShare:
+def _node_share(
+    reported: ReportedConnections, start: int, names: Mapping[str, str], old: _NodeShare | None
+) -> _NodeShare:
     """Return the share of a node whose first connection has the number `start`. `names`: those of target ports."""
-    groups = tuple(lun_groups(testimony, start))
+    groups = tuple(lun_groups(reported, start))
     disks = []
-    for disk in testimony.report.bare:
+    for disk in reported.report.bare:
         connection = 1 << (start + disk.over)
-        disks.append((UsedDisk(testimony.node, disk.device, disk.users, disk.wwid), connection))
-    outages = tuple(node_outages(testimony, start))
+        disks.append((UsedDisk(reported.node, disk.device, disk.users, disk.wwid), connection))
+    outages = tuple(node_outages(reported, start))
     if old and old.outages == outages:  # the timeline keeps the old objects, so a copy would only take memory
         outages = old.outages
     return _NodeShare(
-        testimony=testimony,
+        reported=reported,
         start=start,
-        connections=tuple(node_connections(testimony, names)),
+        connections=tuple(node_connections(reported, names)),
         groups=groups,
         disks=tuple(disks),
-        gaps=tuple(gaps(testimony, start)),
+        gaps=tuple(gaps(reported, start)),
         outages=outages,
-        measurements=_measurements(testimony, groups, start),
+        measurements=_measurements(reported, groups, start),
     )
 
 
 def _assemble(pieces: _Pieces) -> Graph:
     """Return the graph that joins the cabling, the shares of all nodes and their outages."""
     ports = pieces.cabling.ports
-    testimonies = pieces.cabling.testimonies
-    current_testimonies = [testimony for testimony in testimonies if testimony.current]
+    reported_connections = pieces.cabling.reported_connections
+    current_reports = [reported for reported in reported_connections if reported.current]
     shares = pieces.shares.values()
-    current_shares = [share for share in shares if share.testimony.current]
+    current_shares = [share for share in shares if share.reported.current]
     measured = [share.measurements for share in shares]
     return Graph(
         # cabling
         connections=_concatenate(share.connections for share in shares),
         parts=pieces.cabling.parts,
-        initiators=with_parents(connected_initiators(testimonies, ports.fabric_of)),
+        initiators=with_parents(connected_initiators(reported_connections, ports.fabric_of)),
         targets=ports.targets,
         fabric_of=ports.fabric_of,
         array_of=ports.array_of,
@@ -139,11 +152,11 @@ def _assemble(pieces: _Pieces) -> Graph:
         notes=ports.notes,
         # storage
         luns=_concatenate(share.groups for share in current_shares),
-        last_luns=_concatenate(share.groups for share in shares if not share.testimony.current),
+        last_luns=_concatenate(share.groups for share in shares if not share.reported.current),
         disks=_concatenate(share.disks for share in current_shares),
         gaps=_concatenate(share.gaps for share in current_shares),
-        left_out={testimony.node: testimony.left_out for testimony in current_testimonies if testimony.left_out},
-        waiting={testimony.node: testimony.stalled for testimony in current_testimonies if testimony.stalled},
+        left_out={reported.node: reported.left_out for reported in current_reports if reported.left_out},
+        waiting={reported.node: reported.stalled for reported in current_reports if reported.stalled},
         replaced=union(node.replaced for node in measured),
         # measurements
         current=union(node.current for node in measured),
@@ -158,7 +171,7 @@ def _assemble(pieces: _Pieces) -> Graph:
         resumed=dict(_concatenate(node.resumed for node in measured)),
         # the past
         outages=pieces.timeline.outages,
-        watched=watched_spans(testimonies),
+        watched=watched_spans(reported_connections),
         reusable=pieces,
     )
 
@@ -168,21 +181,21 @@ def _concatenate(lists: Iterable[Iterable[_Item]]) -> tuple[_Item, ...]:
     return tuple(chain.from_iterable(lists))
 
 
-def _measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) -> _Measurements:
+def _measurements(reported: ReportedConnections, groups: Iterable[LunGroup], start: int) -> _Measurements:
     """Return what a node has measured, with its connections numbered from `start` as in the graph.
 
     A *verdict* says that a connection is slow, or that an error `counter` of one of its ports grows.
     Error counters count while the node reports. Slowness is measured on paths, so it also needs known paths.
     A slow connection whose paths are unknown now goes to `last_slow`.
     """
-    report = testimony.report
+    report = reported.report
     verdicts = [replace(verdict, over=start + verdict.over) for verdict in report.impaired]
     slow = set_of(verdict.over for verdict in verdicts if not verdict.counter)
-    if not testimony.current:
+    if not reported.current:
         return _Measurements(last_slow=slow)
 
     connections = set_of(range(len(report.nexuses))) << start
-    reports_all_luns = not testimony.lacks
+    reports_all_luns = not reported.lacks
     with_known_paths = connections if reports_all_luns else union(group.paths for group in groups)
     valid_verdicts = [verdict for verdict in verdicts if verdict.counter or with_known_paths & (1 << verdict.over)]
     as_fast_as_siblings = set_of(report.even) << start
@@ -194,9 +207,9 @@ def _measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) 
         even=as_fast_as_siblings & with_known_paths,
         stalled=set_of(report.stalled) << start,
         silent=set_of(report.silent) << start,
-        stuck=tuple((lun.wwid, set_of(lun.over) << start) for lun in report.stuck if lun.wwid in testimony.stalled),
+        stuck=tuple((lun.wwid, set_of(lun.over) << start) for lun in report.stuck if lun.wwid in reported.stalled),
         pauses=tuple(enumerate(report.pauses, start)),
-        waiting_disks=tuple((testimony.node, disk.device) for disk in report.bare if mark(disk.device) in waiting),
+        waiting_disks=tuple((reported.node, disk.device) for disk in report.bare if mark(disk.device) in waiting),
         resumed=tuple((start + place, age) for place, age in report.resumed),
         replaced=set_of(report.replaced) << start,
     )

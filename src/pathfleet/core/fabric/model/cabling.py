@@ -12,9 +12,9 @@ from typing import TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.model.arrays import luns_at_ports, ports_of_profiles
+from pathfleet.core.fabric.model.arrays import luns_at_ports, ports_of_path_patterns
 from pathfleet.core.fabric.model.connections import connected_initiators, node_connections
-from pathfleet.core.fabric.model.graph import Testimony
+from pathfleet.core.fabric.model.graph import ReportedConnections
 from pathfleet.core.fabric.model.membership import Membership, distinct_targets, membership
 from pathfleet.core.fabric.model.part_finding import parts_of, with_joined_controllers
 from pathfleet.core.fabric.model.parts import Connection, Part, is_bond
@@ -25,47 +25,49 @@ _Port = TypeVar("_Port", Initiator, Detour)
 
 
 class Cabling(Struct, frozen=True):
-    """The `ports` and `parts` that follow from these testimonies, in the order of their nodes, and the notes."""
+    """The `ports` and `parts` that follow from the reported connections, sorted by node, and the notes."""
 
-    testimonies: Sequence[Testimony] = ()
+    reported_connections: Sequence[ReportedConnections] = ()
     stored_notes: Notes = NO_NOTES
     ports: Membership = Membership({}, {}, {}, {}, {}, NO_NOTES)
     parts: Mapping[str, Part] = {}
 
-    def updated(self, testimonies: Sequence[Testimony], notes: Notes) -> Cabling:
-        """Return the cabling for other testimonies and notes. Its `parts` are the same object if they are equal."""
-        has_same_ports = notes == self.stored_notes and self._is_unchanged(testimonies, _port_inputs)
-        has_same_ports_and_luns = has_same_ports and self._is_unchanged(testimonies, _lun_inputs)
-        if has_same_ports_and_luns and self._has_same_precedence(testimonies):
-            return replace(self, testimonies=testimonies)  # only states have changed
-        ports = _find_membership(testimonies, notes)
+    def updated(self, reported_connections: Sequence[ReportedConnections], notes: Notes) -> Cabling:
+        """Return the cabling for other reports and notes. Its `parts` are the same object if they are equal."""
+        has_same_ports = notes == self.stored_notes and self._is_unchanged(reported_connections, _port_inputs)
+        has_same_ports_and_luns = has_same_ports and self._is_unchanged(reported_connections, _lun_inputs)
+        if has_same_ports_and_luns and self._has_same_precedence(reported_connections):
+            return replace(self, reported_connections=reported_connections)  # only states have changed
+        ports = _find_membership(reported_connections, notes)
         if has_same_ports and ports == self.ports:  # each port is still in the same fabric and array
-            return Cabling(testimonies, notes, ports, self.parts)
-        parts = _find_parts(testimonies, ports, notes)
-        return Cabling(testimonies, notes, ports, self.parts if parts == self.parts else parts)
+            return Cabling(reported_connections, notes, ports, self.parts)
+        parts = _find_parts(reported_connections, ports, notes)
+        return Cabling(reported_connections, notes, ports, self.parts if parts == self.parts else parts)
 
-    def _is_unchanged(self, testimonies: Sequence[Testimony], inputs: Callable[[Testimony], object]) -> bool:
-        """Return whether each of these testimonies has the same `inputs` as the one that it replaces."""
-        if len(testimonies) != len(self.testimonies):
+    def _is_unchanged(
+        self, reported_connections: Sequence[ReportedConnections], inputs: Callable[[ReportedConnections], object]
+    ) -> bool:
+        """Return whether each of these reports has the same `inputs` as the one that it replaces."""
+        if len(reported_connections) != len(self.reported_connections):
             return False
-        pairs = zip(self.testimonies, testimonies, strict=True)
+        pairs = zip(self.reported_connections, reported_connections, strict=True)
         return all(old is new or inputs(old) == inputs(new) for old, new in pairs)
 
-    def _has_same_precedence(self, testimonies: Sequence[Testimony]) -> bool:
+    def _has_same_precedence(self, reported_connections: Sequence[ReportedConnections]) -> bool:
         """Return whether the descriptions of target ports come in the same order as before.
 
         Where nodes disagree on a port, the first description counts. A node that stops reporting moves to the end.
         """
-        before = distinct_targets(_reports_by_precedence(self.testimonies))
-        return distinct_targets(_reports_by_precedence(testimonies)) == before
+        before = distinct_targets(_reports_by_precedence(self.reported_connections))
+        return distinct_targets(_reports_by_precedence(reported_connections)) == before
 
 
-def _port_inputs(testimony: Testimony) -> object:
+def _port_inputs(reported: ReportedConnections) -> object:
     """Return a value that changes with the ports of a node and their connections, but not with their states."""
-    report = testimony.report
+    report = reported.report
     initiators = [_without_states(port) for port in report.initiators]
     connections = [(initiator, target) for initiator, target, _session in report.nexuses]
-    return testimony.node, initiators, report.targets, connections
+    return reported.node, initiators, report.targets, connections
 
 
 def _without_states(port: Initiator) -> Initiator:
@@ -86,37 +88,39 @@ def _without_single_link(port: _Port) -> _Port:
     return replace(port, physical=(replace(interface, link=None),))
 
 
-def _lun_inputs(testimony: Testimony) -> object:
+def _lun_inputs(reported: ReportedConnections) -> object:
     """Return a value that changes with the target ports of a node's LUNs, but not with the states of their paths."""
     luns_by_port = defaultdict[str, set[str]](set)
-    for port, luns in luns_at_ports(testimony.report, testimony.wwids or ()):
+    for port, luns in luns_at_ports(reported.report, reported.wwids or ()):
         luns_by_port[port].update(luns)
-    return luns_by_port, ports_of_profiles([testimony.report])
+    return luns_by_port, ports_of_path_patterns([reported.report])
 
 
-def _reports_by_precedence(testimonies: Sequence[Testimony]) -> dict[str, FabricReport]:
+def _reports_by_precedence(reported_connections: Sequence[ReportedConnections]) -> dict[str, FabricReport]:
     """Return the reports by node. Current ones come first, so they count where nodes disagree."""
-    current_first = sorted(testimonies, key=lambda testimony: not testimony.current)
-    return {testimony.node: testimony.report for testimony in current_first}
+    current_first = sorted(reported_connections, key=lambda reported: not reported.current)
+    return {reported.node: reported.report for reported in current_first}
 
 
-def _find_membership(testimonies: Sequence[Testimony], notes: Notes) -> Membership:
+def _find_membership(reported_connections: Sequence[ReportedConnections], notes: Notes) -> Membership:
     """Return the fabric and the array of each port."""
-    reports = _reports_by_precedence(testimonies)
-    wwids = {testimony.node: testimony.wwids or () for testimony in testimonies}
+    reports = _reports_by_precedence(reported_connections)
+    wwids = {reported.node: reported.wwids or () for reported in reported_connections}
     # the result outlives these reports, so it must not hold them
     return replace(membership(reports, wwids, notes), reports={})
 
 
-def _find_parts(testimonies: Sequence[Testimony], ports: Membership, notes: Notes) -> dict[str, Part]:
+def _find_parts(
+    reported_connections: Sequence[ReportedConnections], ports: Membership, notes: Notes
+) -> dict[str, Part]:
     """Return all parts by id, with the arrays and controllers that admins have joined."""
     names = target_names(ports)
     connections: list[Connection] = []
-    for testimony in testimonies:
-        connections += node_connections(testimony, names)
+    for reported in reported_connections:
+        connections += node_connections(reported, names)
     parts = parts_of(
         connections,
-        connected_initiators(testimonies, ports.fabric_of),
+        connected_initiators(reported_connections, ports.fabric_of),
         ports.targets,
         ports.fabric_of,
         ports.array_of,

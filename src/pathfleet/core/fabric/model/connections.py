@@ -6,27 +6,29 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.model.graph import Testimony
+from pathfleet.core.fabric.model.graph import ReportedConnections
 from pathfleet.core.fabric.model.parts import Connection, OfNode
 from pathfleet.core.report.fabric import UP, Initiator, portal_of
 
 
-def node_connections(testimony: Testimony, target_names: Mapping[str, str]) -> Iterator[Connection]:
+def node_connections(reported: ReportedConnections, target_names: Mapping[str, str]) -> Iterator[Connection]:
     """Yield the connections of a node. `target_names`: by address, the name that a target port has for all nodes."""
-    report = testimony.report
+    report = reported.report
     for initiator, target, session in report.nexuses:
         port = report.initiators[initiator]
         portal = portal_of(report.targets[target].name)
-        yield Connection(testimony.node, port.name, target_names[portal], session, port.link)
+        yield Connection(reported.node, port.name, target_names[portal], session, port.link)
 
 
-def connected_initiators(testimonies: Iterable[Testimony], in_fabrics: Container[str]) -> dict[OfNode, Initiator]:
+def connected_initiators(
+    reported_connections: Iterable[ReportedConnections], in_fabrics: Container[str]
+) -> dict[OfNode, Initiator]:
     """Return the initiator ports that are in a fabric. `in_fabrics` names these as `NODE/PORT`."""
     initiators = {}
-    for testimony in testimonies:
-        for port in testimony.report.initiators:
-            if f"{testimony.node}/{port.name}" in in_fabrics:
-                initiators[testimony.node, port.name] = port
+    for reported in reported_connections:
+        for port in reported.report.initiators:
+            if f"{reported.node}/{port.name}" in in_fabrics:
+                initiators[reported.node, port.name] = port
     return initiators
 
 

@@ -22,7 +22,7 @@ from pathfleet.core.report.fabric import DOWN, GONE, UNTOLD, UP, FabricReport, I
 from pathfleet.core.report.notes import NO_NOTES, Notes
 
 
-class Testimony(Struct, frozen=True):
+class ReportedConnections(Struct, frozen=True):
     """The published connections of a node, and the WWIDs of its report.
 
     `wwids` is None if they do not belong to `report`. A node that is not `current` only shapes the graph.
@@ -74,7 +74,7 @@ class Gap(Struct, frozen=True):
     over: ConnectionSet = 0
 
 
-class Outage(Struct, frozen=True):
+class ConnectionOutage(Struct, frozen=True):
     """Connections of a node that were down. `unlinked`: all of their ports' connections, if these lost their link.
 
     `found`: they failed at an unknown time before `start`, as planned, or by an act of the host,
@@ -137,7 +137,7 @@ class Graph(Struct, frozen=True, dict=True):
     disks: tuple[tuple[UsedDisk, ConnectionSet], ...] = ()
     gaps: tuple[Gap, ...] = ()
     #: The oldest first. By node, the time in which it missed none.
-    outages: tuple[Outage, ...] = ()
+    outages: tuple[ConnectionOutage, ...] = ()
     watched: Mapping[str, tuple[float, float]] = {}
     #: Other names of arrays, and the notes that keep all ids as they are.
     aliases: Mapping[str, str] = {}

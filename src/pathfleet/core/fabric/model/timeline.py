@@ -12,7 +12,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.model.graph import Outage, Testimony, set_of
+from pathfleet.core.fabric.model.graph import ConnectionOutage, ReportedConnections, set_of
 from pathfleet.core.fabric.model.parts import ConnectionSet
 from pathfleet.core.report.fabric import FabricReport
 
@@ -21,16 +21,16 @@ _MOST_EDITED_NODES: Final = 16
 _ORDER: Final = attrgetter("start", "node")
 
 
-def node_outages(testimony: Testimony, first_connection: int) -> Iterator[Outage]:
+def node_outages(reported: ReportedConnections, first_connection: int) -> Iterator[ConnectionOutage]:
     """Yield the outages that a node reports, with its connections renumbered for the cluster.
 
     A report numbers its connections from 0. In the cluster, their numbers begin at `first_connection`.
     """
-    for outage in testimony.report.outages:
+    for outage in reported.report.outages:
         # a port that loses its link takes all its connections, also those that were down already
-        unlinked = _at_same_initiators(testimony.report, outage.over) if outage.unlinked else 0
-        yield Outage(
-            node=testimony.node,
+        unlinked = _at_same_initiators(reported.report, outage.over) if outage.unlinked else 0
+        yield ConnectionOutage(
+            node=reported.node,
             over=set_of(outage.over) << first_connection,
             start=outage.start,
             end=math.inf if outage.end is None else outage.end,
@@ -46,25 +46,25 @@ def _at_same_initiators(report: FabricReport, numbers: Iterable[int]) -> Connect
     return set_of(number for number, initiator in enumerate(initiators) if initiator in affected)
 
 
-def watched_spans(testimonies: Iterable[Testimony]) -> dict[str, tuple[float, float]]:
+def watched_spans(reported_connections: Iterable[ReportedConnections]) -> dict[str, tuple[float, float]]:
     """Return by node the start and the end of the time in which it missed no outage."""
     spans: dict[str, tuple[float, float]] = {}
-    for testimony in testimonies:
-        report = testimony.report
+    for reported in reported_connections:
+        report = reported.report
         watched_since = report.watched
         if watched_since is not None:  # otherwise it reports no outages
-            end = math.inf if testimony.current else report.time
-            spans[testimony.node] = watched_since, end
+            end = math.inf if reported.current else report.time
+            spans[reported.node] = watched_since, end
     return spans
 
 
 class Timeline(Struct, frozen=True):
     """The outages of each node, and all of them in order."""
 
-    by_node: Mapping[str, tuple[Outage, ...]] = {}
-    outages: tuple[Outage, ...] = ()
+    by_node: Mapping[str, tuple[ConnectionOutage, ...]] = {}
+    outages: tuple[ConnectionOutage, ...] = ()
 
-    def updated(self, by_node: Mapping[str, tuple[Outage, ...]]) -> Timeline:
+    def updated(self, by_node: Mapping[str, tuple[ConnectionOutage, ...]]) -> Timeline:
         """Return the timeline of these outages, which are given in the order of their nodes."""
         nodes = by_node.keys() | self.by_node.keys()
         changed = [node for node in nodes if by_node.get(node) != self.by_node.get(node)]
@@ -79,9 +79,11 @@ class Timeline(Struct, frozen=True):
         return Timeline(by_node, tuple(outages))
 
 
-def _exchange(ordered: list[Outage], node: str, *, old: Iterable[Outage], new: Iterable[Outage]) -> None:
+def _exchange(
+    ordered: list[ConnectionOutage], node: str, *, old: Iterable[ConnectionOutage], new: Iterable[ConnectionOutage]
+) -> None:
     """Replace the old outages of a node by its new ones, in a list that is ordered by start and node."""
-    new_by_start = defaultdict[int, list[Outage]](list)
+    new_by_start = defaultdict[int, list[ConnectionOutage]](list)
     for outage in new:
         new_by_start[outage.start].append(outage)
     old_starts = {outage.start for outage in old}

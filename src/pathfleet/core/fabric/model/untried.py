@@ -1,7 +1,7 @@
 """The paths that a node lacks because it has not logged in since its boot, and the words for that.
 
 Such a path is *untried*. For example, a boot skips an iSCSI portal that has `node.startup = manual`.
-A *profile* has the states of a LUN's paths, as one letter for each connection of the node.
+A *path pattern* has the states of a LUN's paths, as one letter for each connection of the node.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pathfleet.core.facts.boot.left_out import NotLoggedIn
 from pathfleet.core.facts.boot.outlook import ALSO_IN_ISCSID_CONF, Fault
 from pathfleet.core.facts.logins import record_commands
 from pathfleet.core.report.examination import mark, split
-from pathfleet.core.report.fabric import NO_PATH, RETURNING, FabricReport, portal_of, profiles_of
+from pathfleet.core.report.fabric import NO_PATH, RETURNING, FabricReport, path_patterns_of, portal_of
 
 #: The letter of a path that the kernel no longer lists.
 GONE_PATH: Final = "g"
@@ -42,14 +42,14 @@ def untried_paths(report: FabricReport, wwids: Sequence[str], left_out: NotLogge
     """Return by WWID the paths that a node lacks because its boot skipped the logins in `left_out`."""
     connection_portals = [portal_of(report.targets[target].name) for _, target, _ in report.nexuses]
     sessions_by_checksum = _skipped_sessions_by_checksum(left_out)
-    # most LUNs have the same profile and lack the same sessions
+    # most LUNs have the same path pattern and lack the same sessions
     untried_paths_of_lun = cache(partial(_untried_paths_of_lun, connection_portals))
     paths_by_wwid = {}
-    for profile, luns in profiles_of(report, wwids):
+    for path_pattern, luns in path_patterns_of(report, wwids):
         for wwid in luns:
             checksum = mark(wwid)
             skipped_sessions = sessions_by_checksum.get(checksum, ())
-            paths = untried_paths_of_lun(profile, skipped_sessions)
+            paths = untried_paths_of_lun(path_pattern, skipped_sessions)
             if paths:
                 paths_by_wwid[wwid] = paths
     return paths_by_wwid
@@ -65,24 +65,26 @@ def _skipped_sessions_by_checksum(left_out: NotLoggedIn) -> dict[str, _Sessions]
 
 
 def _untried_paths_of_lun(
-    connection_portals: Sequence[str], profile: str, skipped_sessions: _Sessions
+    connection_portals: Sequence[str], path_pattern: str, skipped_sessions: _Sessions
 ) -> ConnectionSet:
     """Return the paths of one LUN that are gone because the boot skipped these sessions.
 
     The skipped logins must account for all gone paths at a portal. For example, if two paths are gone and one login
     was skipped, either path may have really failed, so both are left out.
     """
-    portals_with_path = {portal for portal, state in zip(connection_portals, profile, strict=True) if state != NO_PATH}
+    portals_with_path = {
+        portal for portal, state in zip(connection_portals, path_pattern, strict=True) if state != NO_PATH
+    }
     skipped_logins = _logins_by_portal(skipped_sessions, portals_with_path)
     untried = 0
-    for portal, gone_paths in _gone_paths_by_portal(connection_portals, profile, skipped_logins).items():
+    for portal, gone_paths in _gone_paths_by_portal(connection_portals, path_pattern, skipped_logins).items():
         if len(gone_paths) <= skipped_logins[portal]:
             untried |= set_of(gone_paths)
     return untried
 
 
 def _gone_paths_by_portal(
-    connection_portals: Sequence[str], profile: str, login_portals: Container[str]
+    connection_portals: Sequence[str], path_pattern: str, login_portals: Container[str]
 ) -> dict[str, list[int]]:
     """Return by portal the connection numbers of a LUN's gone paths.
 
@@ -90,7 +92,7 @@ def _gone_paths_by_portal(
     """
     gone_paths = defaultdict[str, list[int]](list)
     for number, portal in enumerate(connection_portals):
-        if profile[number] in _UNLISTED:
+        if path_pattern[number] in _UNLISTED:
             login_portal = portal if portal in login_portals else _OTHER_PORTAL
             gone_paths[login_portal].append(number)
     return gone_paths

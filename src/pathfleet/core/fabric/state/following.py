@@ -1,4 +1,4 @@
-"""The steps from one snapshot to the next."""
+"""The steps from one state to the next."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pathfleet.core.fabric.causes import watch
 from pathfleet.core.fabric.causes.troubles import NodeTrouble
 from pathfleet.core.fabric.maintenance.maintenance import Maintenance
 from pathfleet.core.fabric.model.graph import Connection, Graph, members
-from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.column import Column
 
@@ -19,8 +19,8 @@ from pathfleet.core.matrix.column import Column
 _FORMER_KEPT: Final = 100
 
 
-def with_columns(san: Snapshot, columns: Mapping[str, Column], now: float, *, is_store_lost: bool) -> Snapshot:
-    """Return a snapshot with these nodes. It still has the old graph and causes."""
+def with_columns(san: SanState, columns: Mapping[str, Column], now: float, *, is_store_lost: bool) -> SanState:
+    """Return a state with these nodes. It still has the old graph and causes."""
     nodes = san.nodes.updated(columns, now)
     return replace(
         san,
@@ -31,7 +31,7 @@ def with_columns(san: Snapshot, columns: Mapping[str, Column], now: float, *, is
     )
 
 
-def is_outdated(san: Snapshot) -> bool:
+def is_outdated(san: SanState) -> bool:
     """Return whether time or the clocks of nodes can have changed the causes, although no path has changed."""
     now = san.followed_at
     have_windows_changed = not san.maintenance.holds_at(now)
@@ -45,8 +45,8 @@ def is_outdated(san: Snapshot) -> bool:
     return len(flapping) > 1
 
 
-def with_graph(san: Snapshot, graph: Graph, windows: tuple[Window, ...], *, is_first: bool) -> Snapshot:
-    """Return a snapshot with this graph, these windows and their causes. If `is_first`, no cause has a known start."""
+def with_graph(san: SanState, graph: Graph, windows: tuple[Window, ...], *, is_first: bool) -> SanState:
+    """Return a state with this graph, these windows and their causes. If `is_first`, no cause has a known start."""
     maintenance = Maintenance(windows, graph, san.followed_at)
     graph_with_windows = maintenance.applied()
     causes_before = None if is_first else san.seen
@@ -55,7 +55,7 @@ def with_graph(san: Snapshot, graph: Graph, windows: tuple[Window, ...], *, is_f
     return replace(san, failed_connections=_failed_connections(san))
 
 
-def _trouble_ids(san: Snapshot) -> list[str]:
+def _trouble_ids(san: SanState) -> list[str]:
     """Return the ids of the causes that lie in nodes or in the store, so that their start times are kept.
 
     A failed store hides the silence of a node. That silence stays in the list, or it would later seem to be new.
@@ -70,7 +70,7 @@ def _trouble_ids(san: Snapshot) -> list[str]:
     return cause_ids
 
 
-def _failed_connections(san: Snapshot) -> dict[str, tuple[Connection, ...]]:
+def _failed_connections(san: SanState) -> dict[str, tuple[Connection, ...]]:
     """Return the connections of the latest former causes and of the current ones, by the id of the cause."""
     current = {}
     for cause in san.seen.causes:
@@ -80,8 +80,8 @@ def _failed_connections(san: Snapshot) -> dict[str, tuple[Connection, ...]]:
     return former | current
 
 
-def with_array_names(san: Snapshot) -> Snapshot:
-    """Return a snapshot in which each array has the vendor and product that a node reports for one of its LUNs.
+def with_array_names(san: SanState) -> SanState:
+    """Return a state in which each array has the vendor and product that a node reports for one of its LUNs.
 
     An array keeps its name while no node reports one.
     """

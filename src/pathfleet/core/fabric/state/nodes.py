@@ -1,7 +1,7 @@
 """Turn the columns of the matrix into what the SAN needs of each node: connections, users, and why it is silent.
 
-A column has all that a node has published. Its testimony is its report of connections, with the WWIDs of their LUNs.
-Its `doubt` says why the state of its LUNs is unknown, for example because its report is stale.
+A column has all that a node has published. `ReportedConnections` takes its connections, with their LUNs.
+The `doubt` of a column says why the state of its LUNs is unknown, for example because its report is stale.
 It `is_unheard` if the store is at fault for that, and `is_misjudged` if our own clock is.
 """
 
@@ -18,7 +18,7 @@ from pathfleet.core.fabric.causes.clocks import offset_after
 from pathfleet.core.fabric.causes.troubles import NodeTrouble, StoreTrouble
 from pathfleet.core.fabric.impact.reboot import LossSinceBoot, RebootingNode
 from pathfleet.core.fabric.model import ids, path_states
-from pathfleet.core.fabric.model.graph import Graph, Part, Testimony
+from pathfleet.core.fabric.model.graph import Graph, Part, ReportedConnections
 from pathfleet.core.fabric.model.host import Host, silence, without_agent
 from pathfleet.core.fabric.model.naming import UNPLACED
 from pathfleet.core.fabric.model.untried import with_luns
@@ -26,7 +26,7 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import proxmox, users
 from pathfleet.core.report.examination import EMPTY, REJECTING, Examination, mark, split
-from pathfleet.core.report.fabric import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
+from pathfleet.core.report.fabric import NO_PATH, UNNAMED, FabricReport, is_same, path_patterns_of
 from pathfleet.core.report.users import Users
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.use import reports
@@ -39,7 +39,7 @@ class _Node(Struct, frozen=True, eq=False):
     """All that follows from one column. It stays the same object until the column changes or becomes stale."""
 
     column: Column
-    testimony: Testimony | None
+    reported: ReportedConnections | None
     #: Whether its connections are known now.
     is_known: bool
     clock_offset: int
@@ -60,7 +60,7 @@ class Nodes:
         self._nodes = nodes
         self.columns: Mapping[str, Column] = {name: node.column for name, node in nodes.items()}
         #: The connections of each node that has published any.
-        self.testimonies = {name: node.testimony for name, node in nodes.items() if node.testimony}
+        self.reported_connections = {name: node.reported for name, node in nodes.items() if node.reported}
         #: The seconds by which the clocks of some nodes seem to be ahead.
         self.clock_offsets = {name: node.clock_offset for name, node in nodes.items() if node.clock_offset}
         #: The nodes of whose connections nothing is known now.
@@ -137,18 +137,18 @@ class Nodes:
 def _updated_node(before: _Node | None, column: Column, now: float) -> _Node:
     """Return the node of a column. It is `before` if neither the column nor the freshness of its report changed."""
     is_current = _has_current_connections(column, now)
-    last_testimony = before.testimony if before else None
-    was_current = last_testimony is not None and last_testimony.current
+    last_reported = before.reported if before else None
+    was_current = last_reported is not None and last_reported.current
     if before and before.column is column and is_current == was_current:
         return before
 
-    testimony = _testimony(column, last_testimony, is_current=is_current)
-    has_paths = testimony is not None and testimony.wwids is not None
+    reported = _reported_connections(column, last_reported, is_current=is_current)
+    has_paths = reported is not None and reported.wwids is not None
     last_users = None if column.proxmox_reports else reports.of_running_agent(column)
     active = reports.without_leftovers(last_users) if last_users else None
     return _Node(
         column=column,
-        testimony=testimony,
+        reported=reported,
         is_known=is_current and has_paths and column.doubt is None,
         clock_offset=_clock_offset(before, column, now) if before else 0,
         host=_host(column, last_users),
@@ -175,31 +175,33 @@ def _clock_offset(before: _Node, column: Column, now: float) -> int:
     return offset_after(before.clock_offset, report.time, now)
 
 
-def _testimony(column: Column, before: Testimony | None, *, is_current: bool) -> Testimony | None:
+def _reported_connections(
+    column: Column, before: ReportedConnections | None, *, is_current: bool
+) -> ReportedConnections | None:
     """Return the published connections of a node, None if it has none. If they have not changed, it is `before`."""
     report = column.published.fabric
     if report is None:
         return None
     if before and before.current == is_current and is_same(before.report, report):
         report = before.report  # a new time alone is no change
-    testimony = replace(_paired_with_luns(report, column, before), current=is_current, stalled=column.stalled)
+    reported = replace(_paired_with_luns(report, column, before), current=is_current, stalled=column.stalled)
     if examination := column.published.examination:
-        testimony = _with_findings(testimony, examination)
-    return before if before == testimony else testimony
+        reported = _with_findings(reported, examination)
+    return before if before == reported else reported
 
 
-def _with_findings(testimony: Testimony, examination: Examination) -> Testimony:
+def _with_findings(reported: ReportedConnections, examination: Examination) -> ReportedConnections:
     """Add what a node found by examining itself: missing logins, and paths that reject requests or have size 0."""
-    has_known_luns = testimony.wwids is not None  # missing logins can only be matched to known LUNs
+    has_known_luns = reported.wwids is not None  # missing logins can only be matched to known LUNs
     return replace(
-        testimony,
+        reported,
         left_out=examination.not_logged_in if has_known_luns else None,
         rejecting=examination.traits.get(REJECTING, ""),
         empty=examination.traits.get(EMPTY, ""),
     )
 
 
-def _paired_with_luns(report: FabricReport, column: Column, before: Testimony | None) -> Testimony:
+def _paired_with_luns(report: FabricReport, column: Column, before: ReportedConnections | None) -> ReportedConnections:
     """Return the connections in `report` with the WWIDs that they belong to.
 
     Maps and connections are two values, written one after the other. Until they fit, the pair from `before` stands,
@@ -207,10 +209,10 @@ def _paired_with_luns(report: FabricReport, column: Column, before: Testimony | 
     """
     wwids = column.counted_by(report)  # None if the two do not fit
     if wwids is not None:  # empty without multipathd, when there are only ports and sessions
-        return Testimony(column.node, report, wwids, lacks=_why_incomplete(column, report, wwids))
+        return ReportedConnections(column.node, report, wwids, lacks=_why_incomplete(column, report, wwids))
     if before and before.wwids is not None:
-        return Testimony(column.node, before.report, before.wwids, lacks=UNPLACED)
-    return Testimony(column.node, report, wwids=None, lacks=UNPLACED)
+        return ReportedConnections(column.node, before.report, before.wwids, lacks=UNPLACED)
+    return ReportedConnections(column.node, report, wwids=None, lacks=UNPLACED)
 
 
 def _why_incomplete(column: Column, report: FabricReport, wwids: tuple[str, ...]) -> str | None:
@@ -220,8 +222,8 @@ def _why_incomplete(column: Column, report: FabricReport, wwids: tuple[str, ...]
     """
     if len(wwids) < len({*column.maps, *column.had}):
         return UNPLACED
-    for profile, luns in profiles_of(report, wwids):
-        uses_connections = bool(profile.strip(NO_PATH))  # a profile has one letter for each connection
+    for path_pattern, luns in path_patterns_of(report, wwids):
+        uses_connections = bool(path_pattern.strip(NO_PATH))  # a path pattern has one letter for each connection
         if uses_connections:
             continue
         if any(column.maps[wwid].paths_active for wwid in luns if wwid in column.maps):

@@ -26,7 +26,7 @@ _ANY_LUN: Final = re.compile(r"/dev/(sd|dm-|nvme|md|disk/by-(?!id/))")
 _Volumes = dict[str, tuple[str, ...]]
 
 
-class Evidence(Struct, frozen=True):
+class DiskClues(Struct, frozen=True):
     """The `users` of one node by their open devices, and the files of its cluster. The last two are by WWID."""
 
     users: Users
@@ -43,34 +43,34 @@ class Learned(Struct, frozen=True):
     is_complete: bool
 
 
-def learn(evidence: Evidence, own: Iterable[PluginDisk], known: Mapping[str, PluginDisk], now: int) -> Learned:
+def learn(clues: DiskClues, own: Iterable[PluginDisk], known: Mapping[str, PluginDisk], now: int) -> Learned:
     """Return the `own` records of a node, brought up to date. `known` has those of all nodes by WWID."""
     # a migrating guest runs on its new node before its configuration moves there
-    guests = {guest.number: guest for guest in evidence.guests.guests}
-    for_other_purposes = _luns_of_host(evidence)
+    guests = {guest.number: guest for guest in clues.guests.guests}
+    for_other_purposes = _luns_of_host(clues)
     found: _Volumes = {}
     is_complete = True
-    for user in evidence.users.users:
+    for user in clues.users.users:
         if guest := guests.get(number_of(user) or ""):
-            for_other_purposes.update(_luns_of_other_disks(guest, user.luns, evidence))
+            for_other_purposes.update(_luns_of_other_disks(guest, user.luns, clues))
             luns = user.luns - for_other_purposes
-            found |= _volumes_of(guest, luns, evidence, known)
+            found |= _volumes_of(guest, luns, clues, known)
             is_complete &= luns <= found.keys()
     earlier = (known.get(disk.wwid, disk) for disk in own)
-    disks = {disk.wwid: disk for disk in _without_deleted(earlier, evidence, now)}
+    disks = {disk.wwid: disk for disk in _without_deleted(earlier, clues, now)}
     disks |= {wwid: PluginDisk(wwid, volumes, now) for wwid, volumes in found.items()}
     kept = tuple(disks[wwid] for wwid in sorted(disks.keys() - for_other_purposes))
-    return Learned(kept, is_complete and not evidence.guests.unread)
+    return Learned(kept, is_complete and not clues.guests.unread)
 
 
-def _luns_of_host(evidence: Evidence) -> set[str]:
+def _luns_of_host(clues: DiskClues) -> set[str]:
     """Return the LUNs below the mounts, pools and storages of a node, and those that its guests share.
 
     Other volume groups do not count, because a host also activates those that a guest has made on its disk.
     """
-    groups = {storage.vgname for storage in evidence.storages.values()}
+    groups = {storage.vgname for storage in clues.storages.values()}
     luns, guest_counts = set[str](), Counter[str]()
-    for user in evidence.users.users:
+    for user in clues.users.users:
         if user.kind in (MOUNT, POOL) or (user.kind == GROUP and user.name in groups):
             luns |= user.luns
         elif user.kind == GUEST:
@@ -78,20 +78,20 @@ def _luns_of_host(evidence: Evidence) -> set[str]:
     return luns | {wwid for wwid, count in guest_counts.items() if count > 1}
 
 
-def _luns_of_other_disks(guest: Guest, luns: Iterable[str], evidence: Evidence) -> Iterator[str]:
+def _luns_of_other_disks(guest: Guest, luns: Iterable[str], clues: DiskClues) -> Iterator[str]:
     """Yield the LUNs to which the configuration of a guest leads without a plug-in."""
-    wanted = {mark for disk in guest.disks for mark in marks(disk, evidence.storages)}
+    wanted = {mark for disk in guest.disks for mark in marks(disk, clues.storages)}
     for wwid in luns:
-        if (NAME, wwid) in wanted or (NAME, evidence.map_names.get(wwid)) in wanted:
+        if (NAME, wwid) in wanted or (NAME, clues.map_names.get(wwid)) in wanted:
             yield wwid
-    for user in evidence.users.users:
+    for user in clues.users.users:
         if (user.kind, user.name) in wanted:
             yield from user.luns
 
 
-def _volumes_of(guest: Guest, luns: frozenset[str], evidence: Evidence, known: Mapping[str, PluginDisk]) -> _Volumes:
+def _volumes_of(guest: Guest, luns: frozenset[str], clues: DiskClues, known: Mapping[str, PluginDisk]) -> _Volumes:
     """Return the volumes of those open LUNs of a guest that are certain to be a plug-in's."""
-    of_plugins = [disk for disk in guest.disks if is_of_plugin(disk, evidence.storages)]
+    of_plugins = [disk for disk in guest.disks if is_of_plugin(disk, clues.storages)]
     sources = {disk.source for disk in of_plugins}
     earlier: _Volumes = {}
     for wwid in luns & known.keys():
@@ -106,7 +106,7 @@ def _volumes_of(guest: Guest, luns: frozenset[str], evidence: Evidence, known: M
     may_be_passed_through = any(disk.is_attached and _ANY_LUN.match(disk.source) for disk in guest.disks)
     if is_ahead_of_configuration or may_be_passed_through:
         return earlier
-    return earlier | _by_size(new, free.values(), evidence.size_bytes)
+    return earlier | _by_size(new, free.values(), clues.size_bytes)
 
 
 def _by_size(luns: Collection[str], disks: Collection[Disk], size_bytes: Mapping[str, int]) -> _Volumes:
@@ -122,10 +122,10 @@ def _by_size(luns: Collection[str], disks: Collection[Disk], size_bytes: Mapping
     return {wwid: (paired[wwid],) if wwid in paired else rest for wwid in luns}
 
 
-def _without_deleted(records: Iterable[PluginDisk], evidence: Evidence, now: int) -> Iterator[PluginDisk]:
+def _without_deleted(records: Iterable[PluginDisk], clues: DiskClues, now: int) -> Iterator[PluginDisk]:
     """Yield the records, without volumes if no guest has any of these now."""
-    disks = (disk for guest in evidence.guests.guests for disk in guest.disks)
-    existing = {disk.source for disk in disks if is_of_plugin(disk, evidence.storages)}
+    disks = (disk for guest in clues.guests.guests for disk in guest.disks)
+    existing = {disk.source for disk in disks if is_of_plugin(disk, clues.storages)}
     for record in records:
-        is_deleted = record.volumes and existing.isdisjoint(record.volumes) and not evidence.guests.unread
+        is_deleted = record.volumes and existing.isdisjoint(record.volumes) and not clues.guests.unread
         yield PluginDisk(record.wwid, (), now) if is_deleted else record

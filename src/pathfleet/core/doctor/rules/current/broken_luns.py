@@ -37,7 +37,7 @@ from pathfleet.core.matrix.causes import CHECK_POOL, PASSES_CHECK, REMOVE_DELETE
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.cause_users import summary
 from pathfleet.core.report.examination import mark
-from pathfleet.core.report.fabric import RETURNING, UP, profiles_of
+from pathfleet.core.report.fabric import RETURNING, UP, path_patterns_of
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.remedy import Steps, step, verbatim
@@ -157,11 +157,11 @@ def _returning_luns(column: Column | None) -> set[str]:
     if column is None:
         return set()
     report = column.published.fabric
-    if report is None or not any(RETURNING in profile for profile in report.profiles):
+    if report is None or not any(RETURNING in path_pattern for path_pattern in report.profiles):
         return set()
     connection_states = [state for _, _, state in report.nexuses]
     returning = set[str]()
-    for path_states, luns in profiles_of(report, column.counted_by(report) or ()):
+    for path_states, luns in path_patterns_of(report, column.counted_by(report) or ()):
         if (RETURNING, UP) in zip(path_states, connection_states, strict=True):
             returning.update(luns)
     return {wwid for wwid in returning if mark(wwid) not in column.misled}

@@ -35,8 +35,8 @@ _STORE_LOST: Final = (
 )
 
 
-class Snapshot(Struct, frozen=True, kw_only=True, eq=False):
-    """The SAN at one moment. It refers neither to an earlier snapshot nor to the `Fabric` that made it."""
+class SanState(Struct, frozen=True, kw_only=True, eq=False):
+    """The SAN at one moment. It refers neither to an earlier state nor to the `Fabric` that made it."""
 
     # The results of the last `Fabric.follow`.
     followed_at: float = 0.0
@@ -85,10 +85,10 @@ class Snapshot(Struct, frozen=True, kw_only=True, eq=False):
     def last_known(self) -> LastKnown:
         """Return the last reported paths of the nodes whose reports are stale or incomplete."""
         nodes = []
-        for node, testimony in self.nodes.testimonies.items():
-            if testimony.lacks or not testimony.current:
+        for node, reported in self.nodes.reported_connections.items():
+            if reported.lacks or not reported.current:
                 former_maps = self.nodes.columns[node].had
-                nodes.append((testimony, self.nodes.hosts[node], former_maps))
+                nodes.append((reported, self.nodes.hosts[node], former_maps))
         return LastKnown(self.graph, nodes, self.seen.causes, self.followed_at)
 
     def forgotten_warnings(self) -> tuple[str, ...]:

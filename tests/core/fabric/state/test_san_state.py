@@ -30,7 +30,9 @@ def test_only_a_changed_column_is_read_again():
     assert before.updated(dict(healthy), NOW + 1) is before
     after = before.updated(healthy | {"pve1": columns(values([PORT]))["pve1"]}, NOW + 1)
     assert [node for node in HOSTS if after.hosts[node] is not before.hosts[node]] == ["pve1"]
-    assert [node for node in HOSTS if after.testimonies[node] is not before.testimonies[node]] == ["pve1"]
+    assert [node for node in HOSTS if after.reported_connections[node] is not before.reported_connections[node]] == [
+        "pve1"
+    ]
 
 
 def test_the_connections_of_an_unchanged_column_become_stale():
@@ -62,7 +64,7 @@ def test_a_copy_does_not_disturb_the_original():
 def test_an_update_frees_the_earlier_state():
     fabric = during_work()
     answers(fabric)
-    earlier = [weakref.ref(state) for state in (fabric, fabric.snapshot.nodes, fabric.snapshot.maintenance)]
+    earlier = [weakref.ref(state) for state in (fabric, fabric.san_state.nodes, fabric.san_state.maintenance)]
     fabric = copy(fabric)
     fabric.follow(columns(values([PORT])), NOW + 1)
     answers(fabric)
