@@ -128,7 +128,8 @@ def nodes_by_volume(columns: Iterable[Column]) -> dict[str, list[ObjectOnNode]]:
 
 def users_in(nodes: Iterable[ObjectOnNode]) -> list[str]:
     """Return the guests and mounts of an object, such as `VM 101 (web) on pve1`."""
-    return [f"{here.guest or f'mount {here.place}'} on {here.node}" for here in nodes if here.guest or here.place]
+    used = (here for here in nodes if here.guest or here.place)
+    return [f"{here.guest or f'mount {here.place}'} on {here.node}" for here in used]
 
 
 def _rank(kind: str) -> int:
@@ -148,12 +149,14 @@ def _on_node(node: str, item: LunObject, fault: str | None) -> ObjectOnNode:
 def _row(wwid: str, items: list[LunObject], nodes: list[ObjectOnNode], *, has_problem: bool) -> ObjectOnLun:
     item = max(items, key=lambda item: bool(item.is_open))  # a closed device can have an old size
     ranges = tuple(part for part in item.ranges if part.wwid == wwid)
+    sectors = sum(part.sectors for part in ranges)
+    uuid = item.uuid if item.kind in (VOLUME, THIN_POOL, ZFS_POOL) else None
     return ObjectOnLun(
         kind=item.kind,
         name=name_of(item),
-        uuid=item.uuid if item.uuid and item.kind in (VOLUME, THIN_POOL, ZFS_POOL) else None,
+        uuid=uuid or None,
         file_system=item.file_system or None,
-        size=sum(part.sectors for part in ranges) * _SECTOR_BYTES or None,
+        size=sectors * _SECTOR_BYTES or None,
         ranges=ranges,
         nodes=tuple(nodes),
         has_problem=has_problem,

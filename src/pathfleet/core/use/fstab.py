@@ -36,7 +36,8 @@ def mount_points(wwid: str, column: Column) -> list[str]:
     A store can lose the earlier examination with a boot, so the LUNs of a line's last mount count too.
     """
     last_mounts = {user.name for user in last_reported(column).ended if wwid in user.luns}
-    return [place for place, luns in (_published(column) or {}).items() if mark(wwid) in luns or place in last_mounts]
+    luns_by_place = _published(column) or {}
+    return [place for place, luns in luns_by_place.items() if mark(wwid) in luns or place in last_mounts]
 
 
 def may_need(wwid: str, column: Column) -> bool:

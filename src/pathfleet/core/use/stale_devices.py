@@ -72,8 +72,7 @@ def _leftovers(contents: tuple[tuple[str, LunContents], ...]) -> Leftovers:
     moved: dict[Device, Stale] = {}
     for one, other in _overlaps(devices):
         if _is_of_pvmove(other):
-            mover = other[0]
-            moved |= {each: Stale(each, mover) for each in one if each.item.is_open and each.node != mover.node}
+            moved |= _left_behind(one, mover=other[0])
         if _is_of_pvmove(one) or _is_of_pvmove(other):
             continue
         own_user = in_use.get(one[0].item.identity)
@@ -87,6 +86,11 @@ def _leftovers(contents: tuple[tuple[str, LunContents], ...]) -> Leftovers:
         if is_closed_only_here and not is_stale and _OF_PROXMOX_GUEST.search(device.item.name):
             idle.append(device)
     return Leftovers(tuple(stale.values()), tuple(idle), tuple(moved.values()))
+
+
+def _left_behind(devices: Iterable[Device], mover: Device) -> dict[Device, Stale]:
+    """Return the open devices whose sectors pvmove is moving on another node."""
+    return {device: Stale(device, mover) for device in devices if device.item.is_open and device.node != mover.node}
 
 
 def _is_of_pvmove(devices: Sequence[Device]) -> bool:

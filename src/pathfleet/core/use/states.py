@@ -28,7 +28,7 @@ from pathfleet.core.matrix.expectation import Expectations, by_address
 from pathfleet.core.matrix.leaving import Demand, plugin_luns
 from pathfleet.core.report.cause_users import Blocked, Blocking
 from pathfleet.core.report.notes import NO_NOTES, Notes
-from pathfleet.core.report.users import BEFORE_BOOT, FORMER, User
+from pathfleet.core.report.users import BEFORE_BOOT, FORMER, User, Users
 from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.use import fstab, libvirt, reports
 
@@ -47,7 +47,7 @@ class _Sharers(Struct, frozen=True):
 
 
 class Evidence(Struct, frozen=True, dict=True):  # cached_property needs `dict`
-    """The reports of nodes and the files of their cluster.
+    """What shows the use of LUNs: the reports of nodes and the files of their cluster.
 
     `blocking` returns the stopped guests that need LUNs. `is_partial`: other nodes or stopped guests were not read.
     """
@@ -101,14 +101,11 @@ def use_of(wwid: str, node: str, evidence: Evidence) -> Use:
     report = reports.last_reported(column)
     users = tuple(user for user in report.users if wwid in user.luns and user.kind != reports.UNNAMED)
     stopped = evidence.blocking([(node, [wwid])]) if evidence.blocking else Blocked()
-    ended = (user for user in report.ended if wwid in user.luns)
-    running = {user.name for user in users}
     peers = _peers(wwid, column, evidence)
     needs = (
-        *(Need(FORMER if user.kind in BEFORE_BOOT else "ended-user", user.name) for user in ended),
+        *_needs_of_ended_users(wwid, report),
         *_configured_needs(wwid, column, evidence),
-        *(Need("stopped-guest", guest.name) for guest in stopped.guests),
-        *(Need("stopped-guest", name) for name in libvirt.guests(wwid, column) if name not in running),
+        *_needs_of_stopped_guests(wwid, column, stopped, users),
         *(Need("standby", peer) for peer in peers.using if peer != node),
     )
     if not reports.is_current(column):
@@ -176,6 +173,18 @@ def _was_open(wwid: str, column: Column) -> bool:
 
 def _has_ended_user(wwid: str, column: Column) -> bool:
     return any(wwid in user.luns for user in reports.last_reported(column).ended)
+
+
+def _needs_of_ended_users(wwid: str, report: Users) -> list[Need]:
+    ended = (user for user in report.ended if wwid in user.luns)
+    return [Need(FORMER if user.kind in BEFORE_BOOT else "ended-user", user.name) for user in ended]
+
+
+def _needs_of_stopped_guests(wwid: str, column: Column, blocked: Blocked, users: Iterable[User]) -> list[Need]:
+    names = [guest.name for guest in blocked.guests]
+    running = {user.name for user in users}
+    names += (name for name in libvirt.guests(wwid, column) if name not in running)
+    return [Need("stopped-guest", name) for name in names]
 
 
 def _configured_needs(wwid: str, column: Column, evidence: Evidence) -> Iterator[Need]:

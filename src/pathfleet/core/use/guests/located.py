@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import cached_property
+from itertools import product
 from typing import Final
 
 from msgspec import Struct
@@ -13,7 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.cause_users import GuestState
-from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, User
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, User, Users
 from pathfleet.core.storage.plugins import WITHOUT_LUNS
 from pathfleet.core.storage.storagecfg import nodes_of
 from pathfleet.core.text.typed_names import natural
@@ -54,10 +55,21 @@ class Located(Struct, frozen=True):
     def is_called(self, typed: str) -> bool:
         """Return whether a text such as `103`, `wiki`, `VM 103` or `vm:103` names this guest."""
         wanted, title = (" ".join(text.casefold().split()) for text in (typed, self.name))
-        kind, *names = found.groups() if (found := _TITLE.fullmatch(title)) else [""]
-        names += [name.partition(".")[0] for name in names if name]  # a host name without its domain
+        parts = _TITLE.fullmatch(title)
+        if parts is None:
+            return wanted == title
+        kind = parts[1]
+        names = [name for name in parts.groups()[1:] if name]
+        names += [name.partition(".")[0] for name in names]  # a host name without its domain
         starts = "", kind, f"{kind} ", f"{kind}:"
-        return wanted == title or any(wanted == start + name for name in names if name for start in starts)
+        return wanted == title or wanted in map("".join, product(starts, filter(None, names)))
+
+
+class _Trace(Struct, frozen=True):
+    """The marks of a disk, and the LUNs that share one of them."""
+
+    marks: set[Mark]
+    luns: set[str]
 
 
 class Whereabouts:
@@ -77,17 +89,16 @@ class Whereabouts:
     def on(self, node: str) -> list[Located]:
         """Return the guests of a node. One that does not report has those of its last report, unless they moved."""
         is_current = node in self._now
-        users = self._now[node].users if is_current else self._last[node].users if node in self._last else ()
-        seen = {last_known.number_of(user) or user.name: user for user in users if user.kind == GUEST}
-        own = {number: guest for number, guest in self._configurations.items() if guest.node == node}
-        luns = self._luns_by_mark(node) if own else {}
-        found = [self._configured(guest, seen.get(number), luns) for number, guest in own.items()]
-        found += (
-            Located(user.name, node, "running" if is_current else "unknown", user.luns)
-            for key, user in seen.items()
-            if key not in own and (is_current or key not in self._configurations)
-        )
-        return sorted(found, key=lambda guest: natural(guest.name))
+        report = self._now[node] if is_current else self._last.get(node, last_known.LastKnown())
+        users = {last_known.number_of(user) or user.name: user for user in report.users if user.kind == GUEST}
+        configured = {number: guest for number, guest in self._configurations.items() if guest.node == node}
+        luns_by_mark = self._luns_by_mark(node) if configured else {}
+        guests = [self._locate(guest, users.get(number), luns_by_mark) for number, guest in configured.items()]
+        for key, user in users.items():
+            has_moved = not is_current and key in self._configurations
+            if key not in configured and not has_moved:
+                guests.append(Located(user.name, node, "running" if is_current else "unknown", user.luns))
+        return sorted(guests, key=lambda guest: natural(guest.name))
 
     def arriving(self, number: str, node: str) -> tuple[Located, list[frozenset[str]]] | None:
         """Return a guest as it would start on a node, and sets of LUNs of which it certainly needs at least one each.
@@ -96,60 +107,78 @@ class Whereabouts:
         """
         if (guest := self._configurations.get(number)) is None:
             return None
-        luns = self._luns_by_mark(node)
-        users = self._now[guest.node].users if guest.node in self._now else ()
-        in_use = {wwid for user in users if user.kind == GUEST and user.name == guest.title for wwid in user.luns}
+        luns_by_mark = self._luns_by_mark(node)
+        in_use = self._luns_in_use(guest)
         needs = []
         for disk in guest.disks:
             if not (disk.is_needed and disk.is_attached) or is_of_plugin(disk, self._storages):
                 continue  # a plug-in attaches its LUN after the hook
-            own = {*marks(disk, self._storages)}
-            kinds = {kind for kind, _ in own}
+            trace = self._trace(disk, luns_by_mark)
+            kinds = {kind for kind, _ in trace.marks}
             storage = self._storages.get(_storage_of(disk))
             if storage and not storage.shared and kinds & {GROUP, POOL, MOUNT}:
                 continue  # a migration can copy the disk to another storage
-            below = frozenset(wwid for mark in own for wwid in luns.get(mark, ()))
-            needs.append(below)
+            if trace.luns:
+                needs.append(frozenset(trace.luns))
             if GROUP in kinds:  # only a running guest shows which LUNs of the group have its volumes
-                needs += (frozenset([wwid]) for wwid in below & in_use)
-        return self._configured(replace(guest, node=node), None, luns), [need for need in needs if need]
+                needs += (frozenset([wwid]) for wwid in trace.luns & in_use)
+        return self._locate(replace(guest, node=node), None, luns_by_mark), needs
 
-    def _configured(self, guest: Guest, seen: User | None, luns: Mapping[Mark, set[str]]) -> Located:
-        disks = {disk: {*marks(disk, self._storages)} for disk in guest.disks if disk.is_needed}
-        below = {disk: {wwid for mark in own for wwid in luns.get(mark, ())} for disk, own in disks.items()}
-        fixed = frozenset[str]().union(*below.values())
-        named = (mark for own in disks.values() for mark in own if mark[0] == NAME)
-        names = {wwid: mark[1] for mark in named for wwid in luns.get(mark, ()) if mark[1] != wwid}
-        is_partial = any(path.endswith(f"/{guest.number}.conf") for path in (self._guests or Guests()).unread)
-        untraced = [disk for disk, own in disks.items() if not below[disk] and self._names_a_lun(disk, own)]
-        by_open_devices = self._is_by_open_devices(guest.node)
-        detached = frozenset[str]()
-        if seen:
-            state: GuestState = "running" if guest.node in self._now else "unknown"
-            used, is_partial = seen.luns, is_partial or bool(untraced)
-            if not by_open_devices:  # the report lacks the disks that are not in the guest's command line
-                used = used.union(*filter(used.isdisjoint, below.values()))
-                of_plugins = [disk for disk in disks if is_of_plugin(disk, self._storages)]
-                is_partial |= len(seen.luns - fixed) < len({*map(_storage_of, of_plugins)})
-                untraced += of_plugins
-        else:
-            tells_all = running_on(self._columns.get(guest.node), self._now.get(guest.node)) is not None
-            unseen = self._shared_places(with_mounts=not tells_all) - luns.keys()
-            untraced += [*self._anywhere(guest), *(disk for disk, own in disks.items() if own & unseen)]
-            if by_open_devices:
-                would_show = bool(fixed) or any(disk.source in self._reported.plugin_volumes for disk in disks)
-            else:
-                shown = (disk for disk, own in disks.items() if below[disk] and _shows_its_guest(guest, disk, own))
-                would_show = any(shown) and not is_hidden(guest)
-            state = "stopped" if would_show and tells_all else "unknown"
-            used = fixed
-            if state == "stopped" and by_open_devices:
+    def _luns_in_use(self, guest: Guest) -> set[str]:
+        report = self._now.get(guest.node, Users())
+        users = (user for user in report.users if user.kind == GUEST and user.name == guest.title)
+        return {wwid for user in users for wwid in user.luns}
+
+    def _trace(self, disk: Disk, luns_by_mark: Mapping[Mark, set[str]]) -> _Trace:
+        disk_marks = {*marks(disk, self._storages)}
+        return _Trace(disk_marks, {wwid for mark in disk_marks for wwid in luns_by_mark.get(mark, ())})
+
+    def _locate(self, guest: Guest, user: User | None, luns_by_mark: Mapping[Mark, set[str]]) -> Located:
+        """Return a guest by its configuration, and by the `user` that stands for it in the report of its node."""
+        traces = {disk: self._trace(disk, luns_by_mark) for disk in guest.disks if disk.is_needed}
+        fixed = frozenset(wwid for trace in traces.values() for wwid in trace.luns)
+        is_unread = any(path.endswith(f"/{guest.number}.conf") for path in (self._guests or Guests()).unread)
+        names = _map_names(traces.values(), luns_by_mark)
+        nodes = self._storage_nodes(traces)
+        located = Located(guest.title, guest.node, "unknown", fixed, fixed, is_unread, names, storage_nodes=nodes)
+        if user:
+            return self._complete_reported(located, user, traces)
+        return self._complete_unreported(located, guest, traces, luns_by_mark.keys())
+
+    def _complete_reported(self, located: Located, user: User, traces: Mapping[Disk, _Trace]) -> Located:
+        """Return a guest with the LUNs that its node reports for it."""
+        luns = user.luns
+        untraced = self._disks_of_unknown_luns(traces)
+        is_partial = located.is_partial or bool(untraced)
+        if not self._is_by_open_devices(located.node):  # the report lacks the disks that are not in its command line
+            luns = luns.union(*(trace.luns for trace in traces.values() if user.luns.isdisjoint(trace.luns)))
+            plugin_disks = [disk for disk in traces if is_of_plugin(disk, self._storages)]
+            is_partial |= len(user.luns - located.fixed) < len({*map(_storage_of, plugin_disks)})
+            untraced += plugin_disks
+        state: GuestState = "running" if located.node in self._now else "unknown"
+        return replace(located, state=state, luns=luns, is_partial=is_partial, untraced=_places(traces, untraced))
+
+    def _complete_unreported(
+        self, located: Located, guest: Guest, traces: Mapping[Disk, _Trace], placed: Iterable[Mark]
+    ) -> Located:
+        """Return a guest that the report of its node lacks. `placed` has the marks whose LUNs are known."""
+        reports_all_guests = running_on(self._columns.get(guest.node), self._now.get(guest.node)) is not None
+        unplaced_marks = self._shared_places(with_mounts=not reports_all_guests).difference(placed)
+        untraced = self._disks_of_unknown_luns(traces) + self._anywhere(guest)
+        untraced += (disk for disk, trace in traces.items() if trace.marks & unplaced_marks)
+        if reports_all_guests and self._would_be_reported(guest, traces):
+            located = replace(located, state="stopped")
+            if self._is_by_open_devices(guest.node):
                 attached, detached, untraced = self._trace_plugin_disks(untraced, self._columns[guest.node])
-                used |= attached
-            is_partial |= bool(untraced)
-        places = tuple(f"{disk.place} ({disk.source})" for disk in disks if disk in untraced)
-        nodes = self._storage_nodes(below)
-        return Located(guest.title, guest.node, state, used, fixed, is_partial, names, places, nodes, detached)
+                located = replace(located, luns=located.fixed | attached, detached=detached)
+        return replace(located, is_partial=located.is_partial or bool(untraced), untraced=_places(traces, untraced))
+
+    def _would_be_reported(self, guest: Guest, traces: Mapping[Disk, _Trace]) -> bool:
+        """Return whether the node of a guest would report it if it ran. Only then does its absence mean a stop."""
+        if self._is_by_open_devices(guest.node):
+            return any(trace.luns or disk.source in self._reported.plugin_volumes for disk, trace in traces.items())
+        is_shown = any(trace.luns and _shows_its_guest(guest, disk, trace.marks) for disk, trace in traces.items())
+        return is_shown and not is_hidden(guest)
 
     def _trace_plugin_disks(
         self, disks: list[Disk], column: Column
@@ -167,20 +196,25 @@ class Whereabouts:
         report = self._columns[node].published.users if node in self._columns else None
         return report is not None and report.by_open_devices
 
-    def _storage_nodes(self, luns_by_disk: Mapping[Disk, set[str]]) -> frozenset[str] | None:
+    def _storage_nodes(self, traces: Mapping[Disk, _Trace]) -> frozenset[str] | None:
         """Return the nodes that have the storages of these disks. A migration can copy a local disk to any storage."""
         limits = []
-        for disk, luns in luns_by_disk.items():
+        for disk, trace in traces.items():
             storage = self._storages.get(_storage_of(disk))
-            if storage and (luns or storage.shared or storage.is_plugin):
+            if storage and (trace.luns or storage.shared or storage.is_plugin):
                 nodes = nodes_of(storage, self._storages)
                 if nodes is not None:
                     limits.append(nodes)
         return limits[0].intersection(*limits) if limits else None
 
-    def _names_a_lun(self, disk: Disk, own: set[Mark]) -> bool:
-        is_resolved = disk.source.startswith("/") or _storage_of(disk) in self._storages
-        return is_resolved and any(kind == NAME for kind, _ in own)
+    def _disks_of_unknown_luns(self, traces: Mapping[Disk, _Trace]) -> list[Disk]:
+        """Return the disks that name a LUN which no report has."""
+        disks = []
+        for disk, trace in traces.items():
+            is_resolved = disk.source.startswith("/") or _storage_of(disk) in self._storages
+            if is_resolved and not trace.luns and any(kind == NAME for kind, _ in trace.marks):
+                disks.append(disk)
+        return disks
 
     def _anywhere(self, guest: Guest) -> list[Disk]:
         """Return the needed disks that may be on any LUN."""
@@ -213,6 +247,16 @@ class Whereabouts:
         silent = (column for column in self._columns.values() if column.doubt or column.proxmox_reports)
         last = {column.node: last_known.of_node(column, None) for column in silent}
         return last_known.remaining(last, self._columns.values(), self._guests)
+
+
+def _map_names(traces: Iterable[_Trace], luns_by_mark: Mapping[Mark, set[str]]) -> dict[str, str]:
+    """Return by WWID the other names under which disks open maps."""
+    names = [name for trace in traces for kind, name in trace.marks if kind == NAME]
+    return {wwid: name for name in names for wwid in luns_by_mark.get((NAME, name), ()) if name != wwid}
+
+
+def _places(disks: Iterable[Disk], wanted: Collection[Disk]) -> tuple[str, ...]:
+    return tuple(f"{disk.place} ({disk.source})" for disk in disks if disk in wanted)
 
 
 def _storage_of(disk: Disk) -> str:

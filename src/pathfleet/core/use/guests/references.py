@@ -152,11 +152,12 @@ def unplaced(
         # `local` exists without an entry, and the name of an iSCSI volume has its WWID
         return volume.storage != "local" and not (volume.name.startswith("iso/") or _ISCSI.fullmatch(volume.name))
 
-    return [
-        Reference(guest, disks)
-        for guest in guests.guests
-        if (disks := tuple(disk for disk in guest.disks if is_unplaced(disk, guest.node)))
-    ]
+    referring = []
+    for guest in guests.guests:
+        disks = tuple(disk for disk in guest.disks if is_unplaced(disk, guest.node))
+        if disks:
+            referring.append(Reference(guest, disks))
+    return referring
 
 
 def _hides_luns(storage: Storage) -> bool:
@@ -268,9 +269,9 @@ def _of_device(path: str) -> Iterator[Mark]:
 def serving_images(storages: Mapping[str, Storage], targets: Collection[str], providers: Iterable[str]) -> list[str]:
     """Return the storages that offer a LUN to guests: those with one of its `targets`, and its known `providers`."""
     named = {*providers}
-    return [
-        each.id
-        for each in storages.values()
-        if each.id in named or (each.properties.get("target") or each.properties.get("subsysnqn")) in targets
-        if each.allows("vm-vol")
-    ]
+    serving = []
+    for storage in storages.values():
+        target = storage.properties.get("target") or storage.properties.get("subsysnqn")
+        if (storage.id in named or target in targets) and storage.allows("vm-vol"):
+            serving.append(storage.id)
+    return serving

@@ -95,12 +95,11 @@ class Usage(Struct, frozen=True):
     @property
     def users(self) -> tuple[str, ...]:
         """All known users in words, each with its node."""
-        return (
-            *(f"node {node}: {', '.join(map(str, held))}" for node, held in self.holders.items()),
-            *(f"node {node}: {', '.join(map(title, users))}" for node, users in self.lost.items()),
-            *map(str, (*self.configured, *self.last_configured)),
-            *(str(seen) for seen in self.last_seen if seen.named),
-        )
+        texts = [f"node {node}: {', '.join(map(str, held))}" for node, held in self.holders.items()]
+        texts += (f"node {node}: {', '.join(map(title, users))}" for node, users in self.lost.items())
+        texts += map(str, (*self.configured, *self.last_configured))
+        texts += (str(seen) for seen in self.last_seen if seen.named)
+        return tuple(texts)
 
     @property
     def doubts(self) -> tuple[str, ...]:
