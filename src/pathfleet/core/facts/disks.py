@@ -71,23 +71,14 @@ class Disks:
         self._settings = effective.layered(
             effective.of_text(facts.effective or ""), effective.merged(file.text for file in facts.files)
         )
-        running = path_choice.of_output(facts.effective or "")
-        places = path_choice.places_in((file.name, file.text) for file in facts.files)
-        for entry in running:
-            if entry.is_built_in or not at_boot:
-                places.setdefault(entry, BUILT_IN if entry.is_built_in else "as multipathd has read it")
-        exceptions = [entry for entry in places if entry.keyword == "property" and entry.is_exception]
-        if exceptions and facts.effective is not None:
-            places[NO_PROPERTY] = ""
-        lost = {entry.keyword for entry in running if entry.is_exception and entry not in places}
-        passed = [*running] if facts.effective is not None else [*places]
-        passed += [NO_PROPERTY] if any(entry in running for entry in exceptions) else []
+        places, passed = _blacklist(facts, at_boot=at_boot)
         is_read = facts.wwids is not None and self._default("wwids_file") in (None, path_choice.WWIDS)
+        wwids = {*(facts.wwids or ()), *allowlist} if is_read else None
         self.choice = Choice(
             places,
             self._default("find_multipaths"),
-            {*(facts.wwids or ()), *allowlist} if is_read else None,
-            passed={entry for entry in passed if entry.keyword not in lost},
+            wwids,
+            passed=passed,
             allows_usb=self._default("allow_usb_devices") != "no",
             is_off=bool(facts.nompath) and facts.daemon == Daemon.NOT_RUNNING and not at_boot,
         )
@@ -100,20 +91,21 @@ class Disks:
         """The disks by the WWID of their LUN. One without a WWID is under its own name."""
         # in a report or a pasted text, only the listing tells the paths
         maps = {device: wwid for wwid, map_ in self._maps.items() for device in map_.slaves}
-        disks = [
-            disk if disk.map or disk.device not in maps else replace(disk, map=maps[disk.device])
-            for disk in (*(self._facts.disks or ()), *self._facts.unnamed_disks)
-        ]
+        disks = [*(self._facts.disks or ()), *self._facts.unnamed_disks]
+        for place, disk in enumerate(disks):
+            if not disk.map and disk.device in maps:
+                disks[place] = replace(disk, map=maps[disk.device])
         # multipath can have another WWID than the kernel, but then for all paths: a single one leads to another LUN
         in_kernel = defaultdict[str | None, set[str | None]](set)
         for disk in disks:
             in_kernel[disk.map].add(disk.wwid)
         names = {wwid: name for name, (wwid, *others) in in_kernel.items() if not others and wwid not in self._maps}
         names |= {disk.wwid: disk.udev_wwid for disk in disks if disk.udev_wwid}
-        found = defaultdict[str, list[Disk]](list)
+        luns = defaultdict[str, list[Disk]](list)
         for disk in disks:
-            found[disk.map or names.get(disk.wwid or "") or disk.udev_wwid or disk.wwid or disk.device].append(disk)
-        return dict(found)
+            wwid = disk.map or names.get(disk.wwid or "")
+            luns[wwid or disk.udev_wwid or disk.wwid or disk.device].append(disk)
+        return dict(luns)
 
     def candidates(self, wwid: str) -> list[Candidate]:
         """Return the disks of a LUN as multipath sees them. A boot forgets their sizes, states and users."""
@@ -145,8 +137,10 @@ class Disks:
 
     def hidden_by(self, wwid: str, settings: Choice) -> Entry | None:
         """Return the first entry of a blacklist that is sure to hide all disks of a LUN."""
-        of_disks = settings.obstacles(self.candidates(wwid) or [Candidate(wwid=wwid)])
-        entries = [next((one.entry for one in obstacles if one.is_sure and one.entry), None) for obstacles in of_disks]
+        entries = []
+        for obstacles in settings.obstacles(self.candidates(wwid) or [Candidate(wwid=wwid)]):
+            hiding = (obstacle.entry for obstacle in obstacles if obstacle.is_sure and obstacle.entry)
+            entries.append(next(hiding, None))
         return entries[0] if all(entries) else None
 
     def accounts(self, wwid: str) -> list[Account]:
@@ -171,31 +165,38 @@ class Disks:
         return None
 
     def _why(self, wwid: str, disk: Disk, obstacles: Sequence[Obstacle]) -> tuple[str, str]:
-        sure = [obstacle for obstacle in obstacles if obstacle.is_sure]
+        """Return the kind and the reason for the account of a disk."""
         if disk.map:
             kind = "local-path" if wwid in self._maps and self._maps[wwid].is_local else "path"
-            if sure:
-                return kind, f"it may lose its map, because {self._in_words(disk, sure)}"
-            if wwid in self._maps and disk.device in self._maps[wwid].read_only_paths:
-                return kind, "it is read-only, unlike other paths of the map"
-            why = f"find_multipaths is {self.choice.policy or 'unknown'}"
-            return kind, f"{why}, and {path_choice.WWIDS} has the WWID" if wwid in (self.choice.wwids or ()) else why
+            return kind, self._why_in_map(wwid, disk, obstacles)
         if kind := next(self._designs(wwid, disk), ""):
             return kind, _REASONS[kind].format(product=disk.product)
         if wwid in self._maps:  # a map takes new paths, whatever `wwids` has (ev_add_path)
             obstacles = [obstacle for obstacle in obstacles if obstacle.kind != "wwids"]
-            sure = [obstacle for obstacle in sure if obstacle in obstacles]
-        if any(_names_lun(obstacle, wwid) for obstacle in sure):
-            return "left-out", self._in_words(disk, (one for one in sure if _names_lun(one, wwid)))
-        if self._facts.daemon != Daemon.RUNNING and not any(one.kind in ("nompath", "blacklist") for one in sure):
+        return self._why_kept_out(wwid, disk, obstacles)
+
+    def _why_in_map(self, wwid: str, disk: Disk, obstacles: Sequence[Obstacle]) -> str:
+        if sure := [obstacle for obstacle in obstacles if obstacle.is_sure]:
+            return f"it may lose its map, because {self._in_words(disk, sure)}"
+        if wwid in self._maps and disk.device in self._maps[wwid].read_only_paths:
+            return "it is read-only, unlike other paths of the map"
+        policy = f"find_multipaths is {self.choice.policy or 'unknown'}"
+        return f"{policy}, and {path_choice.WWIDS} has the WWID" if wwid in (self.choice.wwids or ()) else policy
+
+    def _why_kept_out(self, wwid: str, disk: Disk, obstacles: Sequence[Obstacle]) -> tuple[str, str]:
+        """Return the kind and the reason for a disk that could be a path. What someone has meant comes first."""
+        sure = [obstacle for obstacle in obstacles if obstacle.is_sure]
+        if on_purpose := [obstacle for obstacle in sure if _names_lun(obstacle, wwid)]:
+            return "left-out", self._in_words(disk, on_purpose)
+        is_excluded = any(obstacle.kind in ("nompath", "blacklist") for obstacle in sure)
+        if self._facts.daemon != Daemon.RUNNING and not is_excluded:
             kind = self._facts.daemon if self._facts.daemon in _REASONS else "unknown"
             return kind, "; ".join(filter(None, (_REASONS[kind], self._in_words(disk, sure))))
         if sure:
-            keyword = sure[0].entry.keyword if sure[0].entry else ""
-            kind = "property" if sure[0].entry == NO_PROPERTY else "protocol" if keyword == "protocol" else ""
-            return kind or sure[0].kind, self._in_words(disk, sure)
-        # udev gives every disk with an NAA name the property that the built-in exception asks for
-        if doubts := [one for one in obstacles if one.entry != NO_PROPERTY or not wwid.startswith("3")][-2:]:
+            return _kind(sure[0]), self._in_words(disk, sure)
+        if wwid.startswith("3"):  # udev gives each disk with an NAA name the property of the built-in exception
+            obstacles = [obstacle for obstacle in obstacles if obstacle.entry != NO_PROPERTY]
+        if doubts := obstacles[-2:]:
             return "wwids" if doubts[-1].kind == "wwids" else "unsure", self._in_words(disk, doubts)
         return "not-taken", _REASONS["not-taken"]
 
@@ -233,6 +234,34 @@ class Disks:
         if self.choice.policy in ("strict", None):
             return f"{why}, and find_multipaths is {self.choice.policy or 'unknown'}"
         return f"{why}, and with find_multipaths {self.choice.policy}, a single path gets no map"
+
+
+def _blacklist(facts: NodeFacts, *, at_boot: bool) -> tuple[dict[Entry, str], set[Entry]]:
+    """Return the entries of the blacklist with their places, and those that the paths of maps have passed."""
+    places = path_choice.places_in((file.name, file.text) for file in facts.files)
+    if facts.effective is None:
+        return places, {*places}
+    running = path_choice.of_output(facts.effective)
+    for entry in running:
+        if entry.is_built_in:
+            places.setdefault(entry, BUILT_IN)
+        elif not at_boot:
+            places.setdefault(entry, "as multipathd has read it")
+    passed = {*running}
+    if exceptions := {entry for entry in places if entry.keyword == "property" and entry.is_exception}:
+        places[NO_PROPERTY] = ""
+        if not exceptions.isdisjoint(running):
+            passed.add(NO_PROPERTY)
+    # a path may have passed only through an exception that no longer counts
+    weakened = {entry.keyword for entry in running if entry.is_exception and entry not in places}
+    return places, {entry for entry in passed if entry.keyword not in weakened}
+
+
+def _kind(obstacle: Obstacle) -> str:
+    """Return the kind of the account of a disk that an obstacle keeps out."""
+    if obstacle.entry == NO_PROPERTY:
+        return "property"
+    return "protocol" if obstacle.entry and obstacle.entry.keyword == "protocol" else obstacle.kind
 
 
 def _names_lun(obstacle: Obstacle, wwid: str) -> bool:

@@ -102,6 +102,7 @@ def unmet(facts: NodeFacts) -> dict[str, str]:
         elif facts.effective and (own := [*filter(row.is_for, models)]):
             resolver = Resolver(of_node(facts.effective, (file.text for file in facts.files)))
             choices = (resolver.choose("", model, row.setting) for model in own)
-            if wrong := [each.value for each in choices if each.is_sure and each.value and each.value != row.wanted]:
+            values = {choice.value for choice in choices if choice.is_sure and choice.value}
+            if wrong := values - {row.wanted}:
                 found[name] = min(wrong)[:40]
     return found

@@ -137,13 +137,14 @@ class Fault(Struct, frozen=True, omit_defaults=True):
     def _is_safe(self) -> bool:
         to = self.session
         of_session = to.transport, to.target, to.address, to.port, to.iface, to.source
-        return bool(
-            all(map(_SAFE.fullmatch, (self.name, self.value, *of_session)))
-            and "/" not in "".join(of_session)  # iscsiadm makes file names of them
-            and (self.kind != "unlisted" or to.transport in NETWORKS)
-            and re.fullmatch(_NAMES.get(self.kind, ".*"), self.name)
-            and re.fullmatch(_VALUES.get(self.kind, ".*"), self.value)
-        )
+        if not all(map(_SAFE.fullmatch, (self.name, self.value, *of_session))):
+            return False
+        if "/" in "".join(of_session):  # iscsiadm makes file names of them
+            return False
+        if self.kind == "unlisted" and to.transport not in NETWORKS:
+            return False
+        is_usual_name = re.fullmatch(_NAMES.get(self.kind, ".*"), self.name)
+        return bool(is_usual_name and re.fullmatch(_VALUES.get(self.kind, ".*"), self.value))
 
     @property
     def command(self) -> str:
