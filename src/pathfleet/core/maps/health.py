@@ -303,17 +303,18 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
                 in_use = group.pri
             if (best is None or group.pri > best) and path.marginal_st != "marginal":
                 best = group.pri
+    may_share_port = verdict.active <= facts.on_one_port.get(map_.sysfs, verdict.active)
+    has_two_numbers = map_.sysfs not in facts.one_number and has_two_luns(map_, ports)
+    has_better_group = in_use is not None and best is not None and best > in_use
     holds = (  # in the order of Flag
         verdict.queueing is not None,
         map_.dm_st == "suspend",
         is_marginal,
         verdict.total < facts.baseline.get(map_.uuid, 0),
-        verdict.active <= facts.on_one_port.get(map_.sysfs, verdict.active) and _is_single_domain(map_, ports),
-        in_use is not None and best is not None and best > in_use,
+        may_share_port and _is_single_domain(map_, ports),
+        has_better_group,
         verdict.unmanaged,
-        map_.sysfs not in facts.one_number
-        and has_two_luns(map_, ports)
-        and _numbers_differ(map_, ports, stale_disks(map_, ports)),
+        has_two_numbers and _numbers_differ(map_, ports, without=stale_disks(map_, ports)),
         0 < verdict.standby == verdict.active,
         is_mixed or map_.uuid in facts.mixed,
         map_.write_prot == "ro",
