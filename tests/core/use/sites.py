@@ -4,7 +4,7 @@ from pathfleet.core.report.cause_users import AffectedUser, Blocked
 from pathfleet.core.report.examination import MOUNTS, Examination, trait
 from pathfleet.core.report.fabric import BareDisk, FabricReport
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, PROGRAM, User, Users
-from pathfleet.core.use.states import Evidence
+from pathfleet.core.use.states import UseEvidence
 from tests.core.matrix.columns import NOW
 from tests.core.matrix.reports import MAP, host
 
@@ -24,7 +24,7 @@ def node(*listed, fstab=(), **more):
 
 def site(*columns, expected=None, stopped=None, **more):
     by_name = {column.node: column for column in columns or [node()]}
-    return Evidence(by_name, {"w": expected} if expected else {}, blocking=stopped and (lambda _: stopped), **more)
+    return UseEvidence(by_name, {"w": expected} if expected else {}, blocking=stopped and (lambda _: stopped), **more)
 
 
 PEER = node(VM, name="n2")

@@ -47,7 +47,7 @@ from pathfleet.core.use.guests.references import (
 )
 from pathfleet.core.use.guests.usage import LastSeen, Target, Usage
 from pathfleet.core.use.reports import current_users
-from pathfleet.core.use.states import Evidence, Need, use_of
+from pathfleet.core.use.states import Need, UseEvidence, use_of
 from pathfleet.core.use.texts import needed
 from pathfleet.core.wire.losses import REMEDY
 from pathfleet.errors import CannotTell, Malformed, PathfleetError, Unreachable
@@ -167,7 +167,7 @@ class _Records(Struct, frozen=True, dict=True):
         """Yield by node the needs of a whole LUN that no reply and no file of the cluster shows."""
         if target.volume or target.map_name:
             return
-        evidence = Evidence(self.view.columns)  # without the notes: an array on demand can have static LUNs too
+        evidence = UseEvidence(self.view.columns)  # without the notes: an array on demand can have static LUNs too
         for node in typed_names.in_order(filter(target.includes, self.view.columns)):
             use = use_of(target.luns[0], node, evidence)
             if needs := tuple(need for need in use.needs if _is_hidden_need(need, target)):

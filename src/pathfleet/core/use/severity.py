@@ -24,12 +24,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from pathfleet.core.use.states import Evidence, may_miss_any
+from pathfleet.core.use.states import UseEvidence, may_miss_any
 from pathfleet.core.wire.reasons import ErrorIf
 from pathfleet.core.wire.wire import Severity
 
 
-def severity_of(harm: ErrorIf | None, cells: Iterable[tuple[str, Collection[str]]], evidence: Evidence) -> Severity:
+def severity_of(harm: ErrorIf | None, cells: Iterable[tuple[str, Collection[str]]], evidence: UseEvidence) -> Severity:
     """Return the severity of a problem that may be an error. `cells`: its nodes, each with LUNs."""
     if harm is None:
         return "warning"

@@ -46,7 +46,7 @@ class _Sharers(Struct, frozen=True):
     unknown: tuple[str, ...] = ()
 
 
-class Evidence(Struct, frozen=True, dict=True):  # cached_property needs `dict`
+class UseEvidence(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     """What shows the use of LUNs: the reports of nodes and the files of their cluster.
 
     `blocking` returns the stopped guests that need LUNs. `is_partial`: other nodes or stopped guests were not read.
@@ -95,7 +95,7 @@ class Use(Struct, frozen=True):
         return bool(self.users) or any(need.kind in ("storage", "stopped-guest") for need in self.needs)
 
 
-def use_of(wwid: str, node: str, evidence: Evidence) -> Use:
+def use_of(wwid: str, node: str, evidence: UseEvidence) -> Use:
     """Return the use of a LUN on a node."""
     column = evidence.columns.get(node) or Column(node, online=None)
     report = reports.last_reported(column)
@@ -120,7 +120,7 @@ def use_of(wwid: str, node: str, evidence: Evidence) -> Use:
     return Use("unknown" if may_be_needed else "unused", users)
 
 
-def is_removed(wwid: str, node: str, evidence: Evidence) -> bool:
+def is_removed(wwid: str, node: str, evidence: UseEvidence) -> bool:
     """Return whether a node may forget a LUN: it is detached and unused, and may hold no disk of a guest."""
     column = evidence.columns[node]
     if wwid in column.maps or wwid not in column.had or not column.had[wwid].detached:
@@ -129,7 +129,7 @@ def is_removed(wwid: str, node: str, evidence: Evidence) -> bool:
     return use_of(wwid, node, evidence) == Use("unused") and not last_guests(wwid, node, evidence)
 
 
-def last_guests(wwid: str, node: str, evidence: Evidence) -> list[str]:
+def last_guests(wwid: str, node: str, evidence: UseEvidence) -> list[str]:
     """Return the stopped guests that used a lost namespace last, unless a plug-in detaches it after its use."""
     column = evidence.columns[node]
     if wwid in column.maps and column.maps[wwid].paths_active:
@@ -138,7 +138,7 @@ def last_guests(wwid: str, node: str, evidence: Evidence) -> list[str]:
     return [] if names and evidence.demand.covers(node, wwid, column.targets(wwid)) else names
 
 
-def may_miss_any(cells: Iterable[tuple[str, Collection[str]]], evidence: Evidence) -> bool:
+def may_miss_any(cells: Iterable[tuple[str, Collection[str]]], evidence: UseEvidence) -> bool:
     """Return whether anything on a node may miss one of its LUNs. `cells`: nodes, each with LUNs."""
     without_guests = replace(evidence, blocking=None)  # one search for all cells is far quicker
     idle: list[tuple[str, Collection[str]]] = []
@@ -150,7 +150,7 @@ def may_miss_any(cells: Iterable[tuple[str, Collection[str]]], evidence: Evidenc
     return evidence.blocking is not None and evidence.blocking(idle) != Blocked()
 
 
-def _may_miss(wwid: str, node: str, evidence: Evidence) -> bool:
+def _may_miss(wwid: str, node: str, evidence: UseEvidence) -> bool:
     use, column = use_of(wwid, node, evidence), evidence.columns.get(node)
     if column is None or not reports.is_current(column) or _has_or_had(wwid, column):
         return use.state != "unused"
@@ -187,7 +187,7 @@ def _needs_of_stopped_guests(wwid: str, column: Column, blocked: Blocked, users:
     return [Need("stopped-guest", name) for name in names]
 
 
-def _configured_needs(wwid: str, column: Column, evidence: Evidence) -> Iterator[Need]:
+def _configured_needs(wwid: str, column: Column, evidence: UseEvidence) -> Iterator[Need]:
     expected, storages = evidence.expectations.get(wwid), set[str]()
     for source in filter(None, (expected, evidence.by_address.get(wwid))):
         if source.nodes is None or column.node in source.nodes:
@@ -198,7 +198,7 @@ def _configured_needs(wwid: str, column: Column, evidence: Evidence) -> Iterator
     yield from (Need("fstab", place) for place in fstab.mount_points(wwid, column))
 
 
-def _peers(wwid: str, column: Column, evidence: Evidence) -> _Sharers:
+def _peers(wwid: str, column: Column, evidence: UseEvidence) -> _Sharers:
     """Return the nodes from which a node could take over the users of a LUN."""
     if not _has_or_had(wwid, column) or evidence.demand.covers(column.node, wwid, column.targets(wwid)):
         return _Sharers()

@@ -8,7 +8,7 @@ from typing import Final
 
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
-from pathfleet.core.use.states import Evidence, Need, NeedKind, Use, use_of
+from pathfleet.core.use.states import Need, NeedKind, Use, UseEvidence, use_of
 
 _NEEDS: Final[Mapping[NeedKind, str]] = {
     "ended-user": "by {}, which used it last",
@@ -32,7 +32,9 @@ def reason(use: Use) -> str | None:
     return needed(use.needs) if use.needs and use.state == "unknown" and not use.users else None
 
 
-def idle_sentence(lost: Iterable[tuple[str, Collection[str]]], evidence: Evidence, label: Callable[[str], str]) -> str:
+def idle_sentence(
+    lost: Iterable[tuple[str, Collection[str]]], evidence: UseEvidence, label: Callable[[str], str]
+) -> str:
     """Return a sentence about LUNs, given with their nodes, if it is certain that none is in use. Else it is empty."""
     cells = list(islice(((node, wwid) for node, luns in lost for wwid in luns), _MOST_CELLS + 1))
     if not 0 < len(cells) <= _MOST_CELLS:

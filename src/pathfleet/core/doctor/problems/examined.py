@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from pathfleet.core.doctor.problems.hazards import Hazards
     from pathfleet.core.doctor.problems.outputs import Problem
     from pathfleet.core.report.failed_io import FailedIo
-    from pathfleet.core.use.states import Evidence
+    from pathfleet.core.use.states import UseEvidence
 
 #: What a rule needs: facts of a node, or the reports of the whole `cluster`. `answers`: the ids that disks gave.
 Need = Literal["maps", "disks", "lvm", "files", "wwids", "effective", "answers", "cluster"]
@@ -293,11 +293,11 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         )
 
     @cached_property
-    def evidence_of_use(self) -> Evidence:
+    def evidence_of_use(self) -> UseEvidence:
         """The input of `use_of`."""
-        from pathfleet.core.use.states import Evidence  # noqa: PLC0415 - as in `last_users`
+        from pathfleet.core.use.states import UseEvidence  # noqa: PLC0415 - as in `last_users`
 
-        return Evidence(self.columns, self.expectations, self.notes, self.blocking, self.is_partial, self.storages)
+        return UseEvidence(self.columns, self.expectations, self.notes, self.blocking, self.is_partial, self.storages)
 
     def is_error(self, harm: ErrorIf | None, cells: Iterable[tuple[str, Collection[str]]]) -> bool:
         """Return whether a harm to these LUNs, given with their nodes, is an error. An audit cannot rule that out."""

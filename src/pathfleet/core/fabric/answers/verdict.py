@@ -22,7 +22,7 @@ from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
-from pathfleet.core.use.states import Evidence
+from pathfleet.core.use.states import UseEvidence
 from pathfleet.core.use.texts import idle_sentence
 
 
@@ -177,7 +177,7 @@ def summed_up(
 
 def _with_idle_luns(impact: Impact, san: SanState, names: Names) -> Impact:
     """Return an answer with what needs its lost LUNs, if none is in use. It stays a "no": a user can come."""
-    evidence = Evidence(san.nodes.columns, san.expectations, san.graph.notes, names.blocking, storages=san.storages)
+    evidence = UseEvidence(san.nodes.columns, san.expectations, san.graph.notes, names.blocking, storages=san.storages)
     lost = ((node, loss.luns) for loss in impact.lost for node in loss.nodes)
     sentence = idle_sentence(lost, evidence, names.lun)
     if not sentence:

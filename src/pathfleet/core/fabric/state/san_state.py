@@ -24,7 +24,7 @@ from pathfleet.core.report.notes import NO_NOTES, Notes
 from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.use.severity import severity_of
-from pathfleet.core.use.states import Evidence
+from pathfleet.core.use.states import UseEvidence
 
 if TYPE_CHECKING:
     from pathfleet.core.matrix.expectation import Expectations
@@ -120,9 +120,9 @@ class SanState(Struct, frozen=True, kw_only=True, eq=False):
             only_node=self.only_node,
         )
 
-    def evidence_of_use(self) -> Evidence:
+    def evidence_of_use(self) -> UseEvidence:
         """Return the input of `use_of`."""
-        return Evidence(
+        return UseEvidence(
             self.nodes.columns, self.expectations, self.notes, self.blocking(), self.is_partial, self.storages
         )
 
