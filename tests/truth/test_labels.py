@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from pathfleet.agent.fabric.connections import _number
+from pathfleet.agent.fabric.fabric_value import _number
 from pathfleet.cluster.alerts.conditions import Conditions
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.storage import lun_names

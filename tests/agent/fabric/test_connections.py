@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.fabric.observation import Session
 from pathfleet.core.maps import maps
@@ -16,7 +16,7 @@ from pathfleet.core.maps.ports import Port
 from pathfleet.core.report.fabric import DOWN, UNNAMED, UP, Initiator, Omission, Target
 from pathfleet.core.report.report import MapReport
 from pathfleet.errors import SettingsError
-from pathfleet.system.fabric.connections import Connections as SysfsConnections
+from pathfleet.system.fabric.connections import Connections
 from pathfleet.system.maps.sysfs import Sysfs
 from tests.replies import group, map_, path, reply
 from tests.system.san import write
@@ -60,14 +60,16 @@ def reader() -> Reader:
     return Reader()
 
 
-def published(connections: Connections, verdicts: tuple[Verdict, ...] | None, facts: Facts, **gone: MapReport) -> Any:
+def published(
+    connections: NodeConnections, verdicts: tuple[Verdict, ...] | None, facts: Facts, **gone: MapReport
+) -> Any:
     connections.look()
     content = connections.content(verdicts, facts, gone)
     return [each[2] for each in content["nexuses"]], content["profiles"]  # type: ignore[attr-defined]
 
 
 def test_links_and_sessions_are_news_once(reader: Reader) -> None:
-    connections = Connections(reader)
+    connections = NodeConnections(reader)
     assert [connections.look(), connections.look()] == [True, False]
     reader.states["sdb"] = DOWN
     assert [connections.look(), connections.look()] == [True, False]
@@ -79,7 +81,7 @@ def test_links_and_sessions_are_news_once(reader: Reader) -> None:
 @pytest.mark.parametrize("lost", ["session", "link", "port"])
 def test_a_connection_that_was_lost_is_returning_until_its_paths_had_time_to_return(reader: Reader, lost: str) -> None:
     now = 1000.0
-    connections = Connections(reader, clock=lambda: now)
+    connections = NodeConnections(reader, clock=lambda: now)
     degraded = seen("sda", failed="sdb")
 
     def profiles() -> object:
@@ -100,7 +102,7 @@ def test_a_connection_that_was_lost_is_returning_until_its_paths_had_time_to_ret
 
 def test_a_lun_that_was_not_served_is_returning_until_its_paths_had_time_to_return(reader: Reader) -> None:
     now = 1000.0
-    connections = Connections(reader, clock=lambda: now)
+    connections = NodeConnections(reader, clock=lambda: now)
 
     def profiles(verdicts: tuple[Verdict, ...]) -> object:
         connections.look(verdicts)
@@ -115,16 +117,16 @@ def test_a_lun_that_was_not_served_is_returning_until_its_paths_had_time_to_retu
 
 
 async def test_a_connection_that_vanished_is_gone_over_a_restart(reader: Reader, tmp_path: Path) -> None:
-    connections = Connections(reader, tmp_path)
+    connections = NodeConnections(reader, tmp_path)
     assert published(connections, seen("sda", "sdb"), BOTH) == ([UP, UP], ["uu"])
     await connections.keep()
     del reader.states["sdb"]
-    again = Connections(reader, tmp_path)
+    again = NodeConnections(reader, tmp_path)
     assert published(again, seen("sda"), FIRST) == ([UP, "gone"], ["ug"])
 
 
 def test_a_lun_without_a_map_keeps_its_connections_while_multipathd_is_stopped(reader: Reader) -> None:
-    connections = Connections(reader)
+    connections = NodeConnections(reader)
     published(connections, seen("sda", "sdb"), BOTH)
     reader.states.clear()
     assert published(connections, None, Facts()) == (["gone", "gone"], [])
@@ -133,21 +135,21 @@ def test_a_lun_without_a_map_keeps_its_connections_while_multipathd_is_stopped(r
 
 async def test_a_file_that_cannot_be_read_is_left_as_it_is(reader: Reader, tmp_path: Path) -> None:
     (tmp_path / "connections.json").write_text("garbage")
-    connections = Connections(reader, tmp_path)
+    connections = NodeConnections(reader, tmp_path)
     assert published(connections, seen("sda", "sdb"), BOTH) == ([UP, UP], ["uu"])
     await connections.keep()
     assert (tmp_path / "connections.json").read_text() == "garbage"
 
 
 async def test_a_directory_that_cannot_be_written_is_named(reader: Reader, tmp_path: Path) -> None:
-    connections = Connections(reader, tmp_path / "none")
+    connections = NodeConnections(reader, tmp_path / "none")
     published(connections, seen("sda", "sdb"), BOTH)
     with pytest.raises(SettingsError, match="state-directory"):
         await connections.keep()
 
 
 def test_a_usable_path_whose_ports_have_no_name_is_counted(reader: Reader) -> None:
-    connections = Connections(reader)
+    connections = NodeConnections(reader)
     assert connections.content(seen("sda", "sdb"), FIRST, {})["omitted"] == [Omission(UNNAMED, 1)]
     assert "omitted" not in connections.content(seen("sda", failed="sdb"), FIRST, {})
 
@@ -155,7 +157,7 @@ def test_a_usable_path_whose_ports_have_no_name_is_counted(reader: Reader) -> No
 @pytest.mark.parametrize(("failed", "seconds"), [(2, 1), (400, 7)])
 def test_a_new_alua_state_of_a_failed_path_is_news(failed: int, seconds: int, tmp_path: Path) -> None:
     now = 0
-    connections = Connections(SysfsConnections(Sysfs(tmp_path)), clock=lambda: now)
+    connections = NodeConnections(Connections(Sysfs(tmp_path)), clock=lambda: now)
     verdicts = seen(failed=" ".join(f"sd{number}" for number in range(failed)))
     write(tmp_path, "block/sd0/device/state", "running")
     assert [connections.look(verdicts), connections.look(verdicts)] == [True, False]
@@ -178,7 +180,7 @@ SECOND = "0x2", "0x9"
 )
 def test_a_past_stall_is_published_unless_an_outage_or_its_lun_explains_it(measured, session, stalls) -> None:
     reader, verdicts = Reader(), seen("sda", "sdb")
-    connections = Connections(reader)
+    connections = NodeConnections(reader)
     connections.look(verdicts)
     assert "stalls" not in connections.content(verdicts, BOTH, {}, measured=measured)
     reader.states["sdb"] = session

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.core.maps.health import Facts
-from pathfleet.system.fabric.connections import Connections as SysfsConnections
+from pathfleet.system.fabric.connections import Connections
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.process.addresses import Interface
 from tests.system.san import write
@@ -35,8 +35,8 @@ BOTH = {COUNT: 2, OTHER_COUNT: 2}
 ])  # fmt: skip
 def test_each_loss_is_one_outage(tmp_path, changes, outages):
     now, facts, gone = 0, Facts(), {}
-    reader = SysfsConnections(Sysfs(tmp_path), interfaces=lambda: {"10.1.0.9": Interface("san", "10.1.0.0/24")})
-    connections = Connections(reader, clock=lambda: now)
+    reader = Connections(Sysfs(tmp_path), interfaces=lambda: {"10.1.0.9": Interface("san", "10.1.0.0/24")})
+    connections = NodeConnections(reader, clock=lambda: now)
     for time, files in {0: HOST, **changes}.items():
         now = time
         for name, text in files.items():

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.core.fabric.impact.impact import impact
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.model.graph import ReportedConnections as Told
@@ -37,7 +37,7 @@ class Host:
         self._sysfs = Sysfs(self._directory / "sys", clock=self._now)
         addresses = partial(interfaces, self._node.kernel)
         reader = connections.Connections(self._sysfs, clock=self._now, interfaces=addresses)
-        self.agent = Connections(reader, self._directory, clock=self._now)
+        self.agent = NodeConnections(reader, self._directory, clock=self._now)
 
     def _now(self) -> float:
         return self._node.kernel.clock.now

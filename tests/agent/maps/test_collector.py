@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.agent.maps.baseline import Baseline
 from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.maps.known_maps import KnownMaps
@@ -16,7 +16,7 @@ from pathfleet.core.maps.dmstatus import KernelPath
 from pathfleet.core.maps.health import Flag, Health, flags
 from pathfleet.core.maps.maps import Daemon, Map
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.system.fabric.connections import Connections as SysfsConnections
+from pathfleet.system.fabric.connections import Connections
 from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.uevents import Uevent
@@ -375,7 +375,7 @@ async def test_the_published_lun_numbers_follow_the_disks(tmp_path: Path) -> Non
         return (await made.collect()).connections["numbers"]
 
     told, sysfs = Told(), Sysfs(tmp_path)
-    made = Collector(told, sysfs=sysfs, connections=Connections(SysfsConnections(sysfs)))
+    made = Collector(told, sysfs=sysfs, connections=NodeConnections(Connections(sysfs)))
     disk(tmp_path, "sda", 1, 3)
     disk(tmp_path, "sdb", 1, 7)
     assert await numbers(path("sda"), path("sdb")) == "3,7"

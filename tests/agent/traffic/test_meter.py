@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.agent.maps.baseline import Baseline
 from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.traffic.kept_verdicts import ImpairedFile
@@ -33,7 +33,7 @@ class Host:
         self.bench, self.name, self.hangs = bench, node.name, False
         self.counters = counters or LabCounters(node, now)
         self.traffic = Traffic(self.counters, clock=now, wall_clock=now)
-        connections = Connections(LabConnections(node.kernel), clock=now)
+        connections = NodeConnections(LabConnections(node.kernel), clock=now)
         self.collector = Collector(
             self,
             sysfs=node.sysfs,

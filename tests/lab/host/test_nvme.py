@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.agent.maps.baseline import Baseline
 from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.maps.known_maps import KnownMaps
@@ -45,7 +45,7 @@ class Host:
         reader = connections.Connections(sysfs, interfaces=lambda: interfaces(self.kernel))
         self.collector = Collector(
             self.daemon, sysfs=sysfs, baseline=Baseline(state), known=KnownMaps(state),
-            connections=Connections(reader, state),
+            connections=NodeConnections(reader, state),
         )  # fmt: skip
 
     async def look(self):

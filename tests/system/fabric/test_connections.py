@@ -123,12 +123,12 @@ def test_scsi_does_not_hide_a_failed_nvme_controller(word, without, tmp_path):
 
 
 async def test_an_nvme_port_stays_one_if_its_controller_was_gone_before_the_start(tmp_path):
-    agent = published.Connections(port_with_both_protocols(tmp_path / "before", "live"), tmp_path)
+    agent = published.NodeConnections(port_with_both_protocols(tmp_path / "before", "live"), tmp_path)
     agent.look()
     agent.content((), Facts(), {})
     await agent.keep()
     reader = port_with_both_protocols(tmp_path / "after", None)
-    published.Connections(reader, tmp_path)
+    published.NodeConnections(reader, tmp_path)
     assert reader.read() == ()
 
 

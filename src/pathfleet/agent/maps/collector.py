@@ -14,7 +14,8 @@ from typing import Protocol
 import msgspec
 
 from pathfleet.agent.boot.reboots import Reboots
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
+from pathfleet.agent.fabric.fabric_value import KernelView
 from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.agent.maps.baseline import Baseline, Counts, counts
 from pathfleet.agent.maps.kernel import SETTLE_SECONDS, Kernel, KernelPaths
@@ -78,7 +79,7 @@ class Collector:
         sysfs: Sysfs | None = None,
         baseline: Baseline | None = None,
         known: KnownMaps | None = None,
-        connections: Connections | None = None,
+        connections: NodeConnections | None = None,
         kernel_paths: Callable[[], Awaitable[KernelPaths]] = devicemapper.kernel_paths,
         settle_seconds: float = SETTLE_SECONDS,
         traffic: Traffic | None = None,
@@ -186,11 +187,15 @@ class Collector:
             luns = self._luns
             verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
             measured = await self._measured(found)
-            self._connections.set_intact(frozenset() if maps.daemon is Daemon.RUNNING else self._known.intact())
-            self._connections.set_unusable(unusable, self.pathless.disks(unusable.get("pathless", ())))
-            self._connections.set_paths_expected(self._nvme.paths_expected)
+            intact = frozenset() if maps.daemon is Daemon.RUNNING else self._known.intact()
             content = self._connections.content(
-                verdicts, luns.facts, luns.gone, complete=not found.failing, measured=measured
+                verdicts,
+                luns.facts,
+                luns.gone,
+                complete=not found.failing,
+                measured=measured,
+                paths_expected=self._nvme.paths_expected,
+                kernel=KernelView(intact, unusable, self.pathless.disks(unusable.get("pathless", ()))),
             )
             if content is not found.connections:
                 found = msgspec.structs.replace(found, connections=content)
@@ -202,7 +207,7 @@ class Collector:
             self.traffic.reading = found
         return found
 
-    def _note_detached(self, connections: Connections) -> None:
+    def _note_detached(self, connections: NodeConnections) -> None:
         """Record the maps that no failed connection took. A failed iSCSI session keeps its disks until a logout."""
         known = self._known
         if known.just_lost or known.dead_before_boot:

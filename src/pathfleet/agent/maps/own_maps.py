@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.agent.maps.baseline import Baseline
 from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.maps.known_maps import KnownMaps
@@ -12,7 +12,7 @@ from pathfleet.agent.traffic.meter import Traffic
 from pathfleet.core.maps.listing import Answer
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
-from pathfleet.system.fabric.connections import Connections as SysfsConnections
+from pathfleet.system.fabric.connections import Connections
 from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.traffic.counters import Counters
@@ -37,6 +37,6 @@ def collector(current: Settings, *, remembers: bool = False) -> Collector:
         sysfs=sysfs,
         baseline=Baseline(state),
         known=KnownMaps(state) if remembers else None,
-        connections=Connections(SysfsConnections(sysfs), state) if remembers else None,
+        connections=NodeConnections(Connections(sysfs), state) if remembers else None,
         traffic=Traffic(Counters(sysfs)) if remembers and current.io_sampling else None,
     )

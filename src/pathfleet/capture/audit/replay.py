@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.__about__ import __version__
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.capture.bundle import boot
 from pathfleet.capture.bundle import facts as captured
 from pathfleet.capture.bundle.model import SIZE_LIMIT, Capture, Doubt, paths
@@ -159,7 +159,7 @@ def _gone(had: Iterable[Map], there: set[str]) -> Mapping[str, MapReport]:
 def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> dict[str, bytes]:
     """Return the node values of a capture, with `now` as their time."""
     found, reader = snapshot(capture, peers, before), _Reader(capture, now - 2 * wire.STALE)
-    connections = Connections(reader, clock=lambda: reader.now)
+    connections = NodeConnections(reader, clock=lambda: reader.now)
     # another kind of source can have other names for the same ports, which would look lost
     has_ports = not capture.unread and "ports" not in capture.lacks
     if before and has_ports and ("links" in before.lacks) == ("links" in capture.lacks):
@@ -216,7 +216,7 @@ class _Reader:
     def __init__(self, capture: Capture, now: int) -> None:
         self._capture, self.now = capture, now
 
-    def show(self, capture: Capture, of: Snapshot, connections: Connections) -> wire.Content:
+    def show(self, capture: Capture, of: Snapshot, connections: NodeConnections) -> wire.Content:
         """Return the connections after the agent has watched a capture for a while."""
         self._capture, luns = capture, of.luns
         verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None

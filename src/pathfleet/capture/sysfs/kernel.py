@@ -7,7 +7,7 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
-from pathfleet.agent.fabric import connections
+from pathfleet.agent.fabric import current_connections
 from pathfleet.agent.maps.kernel import KernelPaths
 from pathfleet.capture.bundle.model import Capture, Doubt, paths
 from pathfleet.capture.bundle.users import mounts_on, stops_on
@@ -28,7 +28,7 @@ from pathfleet.system.storage.stack import Mounts
 _CHANGED: Final = "the maps changed during the capture"
 
 
-class Reader(connections.Reader, connections.DeviceReader, Protocol):
+class Reader(current_connections.Reader, current_connections.DeviceReader, Protocol):
     """The source of connections and of disks without a map."""
 
 

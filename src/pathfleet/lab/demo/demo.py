@@ -24,7 +24,7 @@ from typing import Self
 import msgspec
 
 from pathfleet.agent.boot.reboots import Reboots
-from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.agent.load.recorder import NAME as LOAD_FILE
 from pathfleet.agent.maps.baseline import Baseline
 from pathfleet.agent.maps.collector import Collector
@@ -317,7 +317,7 @@ def collector_of(node: Node, state_directory: Path, *, samples: bool = True) -> 
         sysfs=node.sysfs,
         baseline=Baseline(state_directory),
         known=KnownMaps(state_directory, boot_id=lambda: f"boot-{kernel.boots}", uptime=kernel.uptime),
-        connections=Connections(LabConnections(node.kernel), state_directory),
+        connections=NodeConnections(LabConnections(node.kernel), state_directory),
         kernel_paths=node.kernel_paths,
         traffic=Traffic(LabCounters(node)) if samples else None,
     )
