@@ -110,8 +110,8 @@ def test_the_last_lun_of_a_sas_array_has_a_way_out():
             77,
             ("in batches", "break box1 without a store", "error store", "error io-failed", "hung n1"),
         ),
-        ("upgrades", 0, ("start with 0.7", "error lun:", "upgrade n2", "upgrade n3", "error io-failed")),
-        ("upgrades", 62, ("start with 0.7", "upgrade n", "upgrade n", "upgrade n")),
+        ("upgrades", 0, ("start with 0.8", "error lun:", "upgrade n2", "upgrade n3", "error io-failed")),
+        ("upgrades", 62, ("start with 0.8", "upgrade n", "upgrade n", "upgrade n")),
     ],
     ids=["I/O fails for a moment without a store", "an upgrade during an outage", "a rolling upgrade"],
 )

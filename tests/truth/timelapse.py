@@ -180,7 +180,7 @@ def _simulated(loop: Loop) -> Iterator[None]:
         for real, simulated in clocks.items():
             patch.setattr(time, real.__name__, simulated)
         patch.setattr(ThreadPoolExecutor, "submit", _submit)
-        of_releases = (module for name, module in sys.modules.items() if name.endswith(".system._process.deadlines"))
+        of_releases = (module for name, module in sys.modules.items() if name.endswith(".system.process.deadlines"))
         for module in {deadlines, *of_releases}:
             patch.setattr(module, "Thread", _Immediate)
         # loading the system's certificates takes longer than all requests

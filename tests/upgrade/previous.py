@@ -23,22 +23,17 @@ from tests.vm.image import lock
 
 REPOSITORY = Path(__file__).parents[2]
 CACHE = REPOSITORY / ".pytest_cache" / "released"
-VERSION = "0.7"
+VERSION = "0.8"
 #: Its last commit.
-COMMIT = "f6310d57"
+COMMIT = "5ad8a598"
 
 #: `config apply --follow` without its check for root, because the lab's files belong to the tests' user.
 _FOLLOW = """
 import asyncio, sys
 from pathlib import Path
-from pathfleet import __version__
+from pathfleet.cli.config.apply import follower_of
+from pathfleet.cli.services import logs
 from pathfleet.settings import load
-if __version__.startswith("0.7."):
-    from pathfleet.cli._config.apply import follower_of
-    from pathfleet.cli._services import logs
-else:
-    from pathfleet.cli.config.apply import follower_of
-    from pathfleet.cli.services import logs
 logs.to_stderr("info")
 asyncio.run(follower_of(load(), Path(sys.argv[1])).run())
 """
@@ -55,11 +50,11 @@ def source() -> Path:
     return shared
 
 
-def unpack(directory: Path) -> Path:
+def unpack(directory: Path, commit: str = COMMIT) -> Path:
     """Return the directory of a new copy of the release's package below `directory`."""
-    archive = subprocess.run(["git", "archive", COMMIT, "src"], cwd=REPOSITORY, capture_output=True, check=False)
+    archive = subprocess.run(["git", "archive", commit, "src"], cwd=REPOSITORY, capture_output=True, check=False)
     if archive.returncode != 0:
-        pytest.skip(f"the repository's history does not reach {COMMIT}: `git fetch --unshallow`")
+        pytest.skip(f"the repository's history does not reach {commit}: `git fetch --unshallow`")
     subprocess.run(["tar", "-x", "--no-same-owner", "-C", directory], input=archive.stdout, check=True)
     return directory / "src"
 

@@ -1,6 +1,6 @@
 """Agents of the previous release in this process, on hosts of the current lab and in simulated time.
 
-Its source is imported under another name, `pathfleet_previous`. The product keeps its logic.
+Its source is imported under another name, `pathfleet_COMMIT`. The product keeps its logic.
 """
 
 import copy
@@ -19,26 +19,23 @@ from tests.truth.stepped import follow_journal
 from tests.upgrade.previous import CACHE, COMMIT, REPOSITORY, VERSION, unpack
 from tests.vm.image import lock
 
-_PACKAGE = "pathfleet_previous"
-#: The modules with `MemoryStore` and `Alerts`, in this source and in the release.
-_RIGS = {"fakes": ("tests.fakes", "fakes"), "senders": ("tests.cluster.senders", "_released.sender")}
-_MOVED = {"core.doctor.diagnosis": "core._doctor.problems"}
+#: The modules with `MemoryStore` and `Alerts`, and their files. Each release is tested with its own.
+_RIGS = {"fakes": "tests/fakes.py", "senders": "tests/cluster/senders.py"}
 _IMPORT = re.compile(r'(^ *from |import_module\(f")pathfleet\b', re.MULTILINE)
 
 
 def old(version, module):
     """Return a module of this source if `version` is None, else the same module of the release."""
-    current, released = _RIGS.get(module, (f"pathfleet.{module}", _released_name(module)))
     if version is None:
-        return import_module(current)
+        is_rig = module in _RIGS
+        return import_module(_RIGS[module].removesuffix(".py").replace("/", ".") if is_rig else f"pathfleet.{module}")
     assert version == VERSION
-    _import_package()
-    return import_module(f"{_PACKAGE}.{released}")
+    return module_at(COMMIT, module)
 
 
-def _released_name(module):
-    """The folders within a layer of the release begin with an underscore."""
-    return _MOVED.get(module) or module.replace(".", "._", 1)
+def module_at(commit, module):
+    """Return a module of the source of any commit."""
+    return import_module(f"{_import_package(commit)}.{module}")
 
 
 def load(version):
@@ -48,26 +45,29 @@ def load(version):
 
 
 @functools.cache
-def _import_package():
-    directory = CACHE / f"renamed-{COMMIT}"
+def _import_package(commit):
+    """Import the package of a commit, and return its name."""
+    name, directory = f"pathfleet_{commit}", CACHE / f"imported-{commit}"
     CACHE.mkdir(parents=True, exist_ok=True)
     with lock(directory):
         if not directory.exists():
             with tempfile.TemporaryDirectory(dir=CACHE) as work:
-                _unpack_renamed(Path(work)).rename(directory)
+                _unpack_renamed(commit, name, Path(work)).rename(directory)
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(directory)
-        import_module(_PACKAGE)
+        import_module(name)
+    return name
 
 
-def _unpack_renamed(directory):
-    source = unpack(directory)
-    package = (source / "pathfleet").rename(source / _PACKAGE)
-    fakes = subprocess.check_output(["git", "show", f"{COMMIT}:tests/fakes.py"], cwd=REPOSITORY)
-    (package / "fakes.py").write_bytes(fakes)
+def _unpack_renamed(commit, name, directory):
+    source = unpack(directory, commit)
+    package = (source / "pathfleet").rename(source / name)
+    for rig, file in _RIGS.items() if commit == COMMIT else ():
+        content = subprocess.check_output(["git", "show", f"{commit}:{file}"], cwd=REPOSITORY)
+        (package / f"{rig}.py").write_bytes(content)
     for file in package.rglob("*.py"):
-        text = _IMPORT.sub(rf"\g<1>{_PACKAGE}", file.read_text())
-        # this finder would answer for the modules of the current source
+        text = _IMPORT.sub(rf"\g<1>{name}", file.read_text())
+        # this finder of 0.7 would answer for the modules of the current source
         file.write_text(text.replace("sys.meta_path.insert(0, OldModules())", ""))
     return source
 

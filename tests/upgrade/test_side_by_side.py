@@ -86,8 +86,8 @@ def all_applied(nodes: dict[str, Any]) -> bool:
 #: Reads a report and writes it again.
 _REWRITE = """
 import base64, json, sys, msgspec
-from pathfleet.core._report import report
-from pathfleet.core._store import wire
+from pathfleet.core.report import report
+from pathfleet.core.wire import wire
 said = report.decode({key: base64.b64decode(value) for key, value in json.load(sys.stdin).items()})
 contents = report.contents(said.maps, limit=32000)
 print(json.dumps({key: base64.b64encode(wire.stamp(each, 7)).decode() for key, each in contents.items()}))

@@ -16,14 +16,10 @@ from typing import Any
 
 import msgspec
 
+from pathfleet.cluster.view import live
 from pathfleet.errors import StoreError
 from pathfleet.settings import load
 from pathfleet.store import open_store
-
-try:
-    from pathfleet.cluster.view import live
-except ImportError:  # a node with the previous release
-    from pathfleet.cluster._view import live
 
 
 async def looks(store_url: str) -> AsyncIterator[dict[str, Any]]:
