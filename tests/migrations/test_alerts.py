@@ -39,11 +39,10 @@ def test_a_current_record_stays_as_it_is():
         assert migrated(record.decode(record.encode(story.record)), story.time) == story.record
 
 
-def test_a_mute_is_written_where_0_7_reads_it():
-    story = Story()
-    story.at(0, ERROR)
-    story.at(1, replace(ERROR, muted=True))
-    assert record.decode(record.encode(story.record)).alerts[ERROR.id].silenced == story.time
+def test_a_mute_that_0_8_has_noted_twice_ends_once():
+    story = upgraded({ERROR.id: replace(SENT, muted=NOW - 5, silenced=NOW - 5)})
+    assert story.at(0, ERROR) == [ERROR.title]
+    assert migrated(story.record, story.time).alerts[ERROR.id].muted is None
 
 
 def test_a_stand_in_suppresses_no_page():

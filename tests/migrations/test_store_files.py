@@ -1,4 +1,4 @@
-"""The mutes that release 0.3 wrote."""
+"""The mutes that earlier releases wrote."""
 
 import pytest
 
@@ -15,6 +15,14 @@ def read(mute):
 def test_an_acknowledgment_without_its_severity_still_ends_with_its_problem():
     assert read(Mute("single-path", FOREVER, "known")).accepted == "warning"
     assert read(Mute("single-path", 9, "known")).accepted is None
+
+
+@pytest.mark.parametrize("accepted", [None, "error"])
+@pytest.mark.parametrize(
+    ("stored", "code"), [("two-luns-one-wwid", "duplicate-wwid"), ("local-config-fights", "local-config-conflict")]
+)
+def test_a_former_code_gets_its_new_name(stored, code, accepted):
+    assert read(Mute(stored, 9, "known", accepted=accepted)) == Mute(code, 9, "known", accepted=accepted)
 
 
 def test_the_former_subject_for_all_luns_covers_each():

@@ -1,4 +1,4 @@
-"""Bring a record of alerts from releases up to 0.6 into its current form. This serves the nodes' own records too."""
+"""Bring a record of alerts from an earlier release into its current form. This serves the nodes' own records too."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def migrated(record: Record, now: float, pagers: Collection[str] = ()) -> Record
         if stored.message == _STAND_IN and not stored.to:  # it would count as the page of its outage
             continue
         # while releases disagreed about a mute, each noted its own in one of these fields
-        alert = replace(stored, muted=stored.muted or stored.silenced)
+        alert = replace(stored, muted=stored.muted or stored.silenced, silenced=None)
         alerts[name] = _with_fields_from_title(_without_hold(alert, now))
     messages = tuple(_with_outline(_with_topic(message)) for message in record.messages)
     return replace(record, alerts=_with_absorbed_rows(alerts, pagers), messages=messages)

@@ -22,6 +22,7 @@ def migrated(name: str, content: bytes) -> bytes:
 
 
 def _current_mute(mute: Mute) -> Mute:
+    mute = replace(mute, code=mutes.mute_code(mute.code))  # up to 0.8, the file has two codes under former names
     if mute.accepted:
         return mute
     # Only an acknowledgment has no date. Release 0.3 dropped its severity, without which it would never end.

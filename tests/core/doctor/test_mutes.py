@@ -33,15 +33,6 @@ def test_the_file_keeps_all_mutes_and_does_not_exist_without_any() -> None:
     assert mutes.decode(None) == ()
 
 
-@pytest.mark.parametrize("code", ["duplicate-wwid", "local-config-conflict"])
-def test_the_store_keeps_the_codes_of_the_first_release(code: str) -> None:
-    mute = Mute(code, LATER, "known")
-    content = mutes.encode([mute])
-    assert content is not None
-    assert code.encode() not in content
-    assert mutes.decode(content) == (mute,)
-
-
 @pytest.mark.parametrize("content", [b"", b"[]", b'{"mutes":[{}]}', b'{"mutes":[{"code":1}]}', b"\xff"])
 def test_an_invalid_file_is_malformed(content: bytes) -> None:
     with pytest.raises(Malformed, match="nothing is muted"):

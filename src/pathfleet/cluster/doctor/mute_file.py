@@ -18,14 +18,14 @@ from pathfleet.store import Store, change_file
 async def muted(store: Store) -> tuple[Mute, ...]:
     """Return all mutes, with those that have ended. Raises Malformed, StoreError."""
     file = await store.read(mutes.FILE)
-    return _decoded_mutes(file.content if file else None)
+    return decoded_mutes(file.content if file else None)
 
 
 async def change_mutes(store: Store, now: int, edit: Callable[[tuple[Mute, ...]], Iterable[Mute]]) -> None:
     """Store the result of `edit` for the mutes that have not ended. Raises Unfit, Malformed, StoreError."""
 
     def change(content: bytes | None) -> bytes | None:
-        changed = [*edit(tuple(each for each in _decoded_mutes(content) if each.until > now))]
+        changed = [*edit(tuple(each for each in decoded_mutes(content) if each.until > now))]
         if len(changed) > mutes.LIMIT:
             raise Unfit({"code": f"there are already {mutes.LIMIT} mutes; remove some with `pathfleet doctor unmute`"})
         return mutes.encode(changed)
@@ -59,5 +59,6 @@ def mute_text(code: str, subject: str | None) -> str:
     return f"{code!r} for {subject!r}" if subject else repr(code)
 
 
-def _decoded_mutes(content: bytes | None) -> tuple[Mute, ...]:
+def decoded_mutes(content: bytes | None) -> tuple[Mute, ...]:
+    """Return the mutes of a file that any release wrote. Raises Malformed."""
     return mutes.decode(content and migrated(mutes.FILE, content))

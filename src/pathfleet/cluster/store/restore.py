@@ -19,6 +19,7 @@ from pathfleet.cluster.config.author import written_by
 from pathfleet.cluster.config.effects import Changed, preview
 from pathfleet.cluster.config.plan import Current, Plan
 from pathfleet.cluster.config.writers import writer_of
+from pathfleet.cluster.doctor.mute_file import decoded_mutes
 from pathfleet.cluster.fabric import notes as fabric_notes
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage import unfinished_work
@@ -49,7 +50,7 @@ _ENTRIES: Final[Mapping[str, Callable[[bytes | None], Mapping[str, object]]]] = 
         f"notification target {name} ({each.target})": each for name, each in routes.decode(content).items()
     },
     mutes.FILE: lambda content: {
-        f"mute {each.code} ({each.subject or 'all'})": each for each in mutes.decode(content)
+        f"mute {each.code} ({each.subject or 'all'})": each for each in decoded_mutes(content)
     },
     record.FILE: lambda content: {f"{len(record.decode(content).changes)} recorded changes": None} if content else {},
 }

@@ -41,7 +41,7 @@ def follow(record: Record, now: Now) -> Record:
 
     following = replace(
         record,
-        alerts={name: replace(row, silenced=row.muted) for name, row in alerts.items()},
+        alerts=alerts,
         messages=(*record.messages, *updates, *_in_sending_order(beginnings, endings), *reminders.values()),
         reminded=record.reminded | dict.fromkeys(reminders, now.time),
     )

@@ -117,7 +117,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     #: Always set, even if empty, because a reader takes a row without it for one that needs a migration.
     down: str | None = None
     is_slow: bool = False
-    #: A copy of `muted`, which nodes that are not upgraded yet read instead.
+    #: Only stored rows have it. `migrations.alerts` moves it to `muted`.
     silenced: Time | None = None
     impact: str = ""
     provisional: Time | None = None

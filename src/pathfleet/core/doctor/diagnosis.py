@@ -129,8 +129,7 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
         evidence = tuple(sorted({sign for match in rule.matches(examined) for sign in rule.marks(match.seen)}))
     if ITEMS in rule.groups:
         texts = [match.seen for match in rule.matches(examined) if set(match.nodes) <= set(problem.nodes)]
-        # a node that is not yet upgraded looks for the mark of the whole text
-        evidence = tuple(sorted(set(map(mark, texts)).union(*map(rule.marks, texts))))
+        evidence = tuple(sorted({sign for text in texts for sign in rule.marks(text)}))
     if problem.code == IO_FAILED:
         evidence = acknowledging.evidence(problem, examined)
     elif events := rule.events:

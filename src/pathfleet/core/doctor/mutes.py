@@ -26,9 +26,8 @@ LOWERED: Final = "fewer-paths"
 #: The findings about causes. Each cause is muted alone, so that a later one is reported.
 OF_CAUSES = ("part-down", "part-unsteady", "part-slow", "lun-not-served", "not-logged-in", "io-stalled")
 
-#: Codes that the store has under their former name.
-_EARLIER = {"local-config-conflict": "local-config-fights", "duplicate-wwid": "two-luns-one-wwid"}
-_RENAMED = {earlier: code for code, earlier in _EARLIER.items()}
+#: Former codes, each with its new name.
+_RENAMED = {"local-config-fights": "local-config-conflict", "two-luns-one-wwid": "duplicate-wwid"}
 #: Former codes that are now part of a wider one. A mute with such a code covers only that part.
 _MERGED = {"stale-map": "luns-failed", "storage-expects-missing": "luns-missing"}
 #: Subjects that an acknowledgment of another one covers too.
@@ -165,12 +164,10 @@ FORM: Final = Form(FILE, msgspec.json.Decoder(_Mutes).decode, "nothing is muted"
 
 def decode(content: bytes | None) -> tuple[Mute, ...]:
     """Return the mutes of the file, with those that have ended. Raises Malformed."""
-    found = (FORM.read(content) or _Mutes()).mutes
-    return tuple(replace(mute, code=mute_code(mute.code)) for mute in found)
+    return (FORM.read(content) or _Mutes()).mutes
 
 
 def encode(mutes: Iterable[Mute]) -> bytes | None:
     """Return the file, None without mutes."""
     kept = sorted(mutes, key=lambda mute: (mute.code, mute.subject or ""))
-    stored = _Mutes(tuple(replace(mute, code=_EARLIER.get(mute.code, mute.code)) for mute in kept))
-    return msgspec.json.format(msgspec.json.encode(stored, order="sorted")) if kept else None
+    return msgspec.json.format(msgspec.json.encode(_Mutes(tuple(kept)), order="sorted")) if kept else None
