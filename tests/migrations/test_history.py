@@ -1,4 +1,4 @@
-"""The history of every release opens whole, and nodes with 0.7 exchange pages with this one."""
+"""The history of every release opens whole, and nodes with 0.8 exchange pages with this one."""
 
 import asyncio
 import json
@@ -19,6 +19,7 @@ from tests.agent.gaps import NOW, START, assert_complete, failures_of, write
 from tests.agent.outages import empty, record
 from tests.fakes import Memory, MemoryStore
 from tests.upgrade import released
+from tests.upgrade.previous import VERSION
 from tests.upgrade.records import RELEASES, unpacked
 
 #: The releases whose history has version 1.
@@ -28,7 +29,12 @@ NEW_FIELDS = "intervals", "skipped", "slow-times", "elsewhere"
 
 
 def old(module):
-    return released.old("0.7", module)
+    """Return a module of 0.7, the last release that wrote version 1. Its folders begin with an underscore."""
+    return released.module_at("f6310d57", module.replace(".", "._", 1))
+
+
+def previous(module):
+    return released.old(VERSION, module)
 
 
 @pytest.fixture(params=ARCHIVES, ids=lambda archive: f"{archive.parent.name}-{archive.name}")
@@ -114,50 +120,36 @@ async def test_the_recorder_migrates_a_file_before_it_answers(directory, db):
     assert ({outage.id for outage in past.outages}, past.trouble) == (causes, None)
 
 
-def test_a_page_from_0_7_has_the_outages_of_its_file(db):
-    now = continuation.end(db)
-    before = answers_of_0_7(db)[1]["outages"]
-    page = history.current_page(sent(old("agent.history.continuation").page(db, 0, now), Copy))
-    assert history.current_page(page) == page
-    with empty() as own:
-        continuation.append(own, page)
-        assert answers(own)[1]["outages"] == before
+def copied_by_0_8(db, into):
+    page = sent(continuation.page(db, 0, NOW), previous("core.history.changes").Copy)
+    previous("agent.history.continuation").append(into, previous("migrations.history").current_page(page))
 
 
-def copied_by_0_7(db, into):
-    page = history.with_open_causes(continuation.page(db, 0, NOW))
-    into.executescript(";".join(old("agent.history.tables").SCHEMA))
-    old("agent.history.continuation").append(into, sent(page, old("core.history.changes").Copy))
+def page_of_0_8(db, after):
+    page = previous("agent.history.continuation").page(db, after, NOW)
+    return history.current_page(sent(previous("migrations.history").with_open_causes(page), Copy))
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_a_gap_is_filled_through_a_node_with_0_7(seed):
+def test_a_gap_is_filled_through_a_node_with_0_8(seed):
     failures = failures_of(seed)
-    with empty() as own, empty() as peer, closing(sqlite3.connect(":memory:")) as older:
+    with empty() as own, empty() as peer, empty() as older:
         write(own, failures, down=(3000, 5000))
         write(peer, failures)
-        copied_by_0_7(peer, older)
-        page = sent(old("agent.history.continuation").page(older, 2880, NOW), Copy)
-        assert gaps.fill(own, gaps.find(own)[0], history.current_page(page), NOW)
+        copied_by_0_8(peer, older)
+        assert gaps.fill(own, gaps.find(own)[0], page_of_0_8(older, 2880), NOW)
         assert_complete(faults.find(own, Wanted(START, NOW), is_recording=True), failures)
 
 
-def test_a_cause_that_lasts_through_a_whole_page_of_0_7_keeps_its_impact():
-    with empty() as peer, closing(sqlite3.connect(":memory:")) as older:
+def test_a_cause_that_lasts_keeps_its_impact_on_its_way_through_a_node_with_0_8():
+    with empty() as peer, empty() as older:
         write(peer, [])
         record(peer, "port", "", 2000, None, harm="no-path")
-        copied_by_0_7(peer, older)
-        page = history.current_page(sent(old("agent.history.continuation").page(older, 3000, NOW), Copy))
+        copied_by_0_8(peer, older)
+        page = page_of_0_8(older, 3000)
     (cause,) = page.episodes
     assert (cause.start, cause.end, [*cause.hits], cause.states[0].word) == (2000, None, ["no-path"], "down")
-
-
-def test_a_holder_with_0_7_ends_a_cause_that_it_has_copied():
-    with empty() as peer, closing(sqlite3.connect(":memory:")) as older:
-        record(peer, "port", "", 2000, None)
-        copied_by_0_7(peer, older)
-        old("agent.history.tables").record_causes(older, NOW, [], lambda _: NOW)
-        assert [(outage["start"], outage["end"]) for outage in answers(older, old)[1]["outages"]] == [(2000, NOW)]
+    assert page.present == []
 
 
 @pytest.mark.parametrize(

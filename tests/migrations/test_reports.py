@@ -3,12 +3,11 @@
 import msgspec
 import pytest
 
-from pathfleet.core.config.rollout import applied
 from pathfleet.core.matrix import column
 from pathfleet.core.report import examination, node, users
 from pathfleet.core.use.reports import of_running_agent
 from pathfleet.core.wire.reasons import Unread
-from pathfleet.migrations.reports import may_lack_recheck_default, migrated
+from pathfleet.migrations.reports import is_outdated, migrated
 
 EXAMINED = b'{"version":1,"unexamined":[["LVM","x"],["/etc/multipath.conf","x"],["disks","x"],["multipathd","x"]]}'
 
@@ -22,15 +21,16 @@ def read(release):
     return column.read(migrated(values_of(release)))
 
 
-@pytest.mark.parametrize("release", ["0.1.0", "0.3.2", "0.4.0", "0.6.9"])
-def test_a_node_before_0_7_is_outdated(release):
+@pytest.mark.parametrize("release", ["0.1.0", "0.3.2", "0.4.0", "0.7.9"])
+def test_a_node_before_0_8_is_outdated(release):
+    assert is_outdated(release)
     assert read(release).info.outdated
     assert read(release).warnings == ()
     once = migrated(values_of(release))
     assert migrated(once) == once
 
 
-@pytest.mark.parametrize("values", [*map(values_of, ["0.7.0", "0.10.0", None]), {}, {node.KEY: b"torn"}])
+@pytest.mark.parametrize("values", [*map(values_of, ["0.8.0", "0.10.0", None]), {}, {node.KEY: b"torn"}])
 def test_other_values_stay(values):
     assert migrated(values) is values
 
@@ -47,19 +47,3 @@ def test_an_examination_that_a_downgrade_has_left_does_not_count():
 def test_an_examination_of_0_4_gets_its_kinds():
     kinds = [gap.kind for gap in read("0.4.0").examination.gaps()]
     assert kinds == [Unread.LVM, Unread.CONFIGURATION, Unread.DISKS, Unread.OTHER]
-
-
-@pytest.mark.parametrize(
-    ("values", "is_online", "may_lack"),
-    [
-        pytest.param(values_of("0.8.0"), False, False, id="upgraded"),
-        pytest.param(values_of("0.7.0"), True, True, id="not upgraded"),
-        pytest.param(values_of(None), True, True, id="unknown release"),
-        pytest.param({node.KEY: b"torn"}, True, True, id="invalid"),
-        pytest.param({applied.KEY: b"{}"}, True, True, id="only an executor"),
-        pytest.param({}, False, True, id="offline"),
-        pytest.param({}, True, False, id="without pathfleet"),
-    ],
-)
-def test_the_default_waits_for_each_member_that_may_be_older(values, is_online, may_lack):
-    assert may_lack_recheck_default(values, is_online=is_online) is may_lack

@@ -39,11 +39,10 @@ async def outages(admin, kind="no-path"):
 @on()
 async def test_an_early_end_does_not_release_the_other_switch(admin):
     await starts(admin, "switch:A/1")
-    for options in ("", "--yes", "--expect-outage", "--dry-run"):
+    for options in ("", "--yes", "--dry-run"):
         assert "has not been down yet" in (await ends(admin, options, code=2)).out
     await admin.types("maintenance end --timeout 0", answers="n", code=2)
     await ends(admin, "--no-outage --dry-run")
-    await ends(admin, "--no-outage --expect-outage", code=64)
     await starts(admin, "switch:B/2", code=2)
     assert "Cancel the work" in (await admin.types("maintenance end --steady 0", answers="y")).both
     await starts(admin, "switch:B/2")

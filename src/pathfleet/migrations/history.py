@@ -1,4 +1,4 @@
-"""The history of earlier releases: their file, and the pages that a node with 0.7 sends and needs.
+"""The history of earlier releases: their file, and the pages that a node with 0.8 sends.
 
 Version 1 of the file, which 0.2 to 0.7 write, has a cause twice. Its entries have its times, and `present` has it
 while it lasts. From 0.5 on, it also has an episode without `states` for each time that `status` showed it. Up to 0.4,
@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.history import packing
-from pathfleet.core.history.changes import CLOCK, CopiedEntry, Copy, Present, entries_of
+from pathfleet.core.history.changes import CLOCK, CopiedEntry, Copy
 from pathfleet.core.history.document import Change
 from pathfleet.core.history.episodes import PLANNED, STORE, CauseState, Episode
 from pathfleet.core.history.faults import of_episode
@@ -86,35 +86,10 @@ def migrate(db: Connection) -> None:
 
 
 def current_page(page: Copy) -> Copy:
-    """Return a page of another node's history in the current form."""
-    lasting = {name for facts in page.present or () if facts.nodes == _NO_NODE for name in facts.luns}
-    if page.present:
-        page = replace(page, present=[facts for facts in page.present if facts.nodes != _NO_NODE])
-    if any(episode.states for episode in page.episodes):
+    """Return a page of another node's history without the open causes that 0.8 repeats in `present`."""
+    if not page.present:
         return page
-    entries = defaultdict[str, list[CopiedEntry]](list)
-    for entry in page.entries:
-        if entry.change.cause:
-            entries[entry.change.cause].append(entry)
-    episodes = [episode for episode in page.episodes if not episode.is_cause]
-    shown = [episode for episode in page.episodes if episode.is_cause]
-    for cause in sorted({*entries, *(episode.id for episode in shown)}):
-        own = [episode for episode in shown if episode.id == cause]
-        episodes += _joined(cause, entries[cause], own, is_lasting=cause in lasting)
-    return replace(
-        page,
-        entries=[replace(entry, change=_with_length(entry.change)) for entry in page.entries],
-        episodes=sorted(episodes, key=_end),
-    )
-
-
-def with_open_causes(page: Copy) -> Copy:
-    """Return a page with its open causes in `present`, without which 0.7 would never end them."""
-    if page.present is None:
-        return page
-    causes = [episode for episode in page.episodes if episode.states and episode.end is None]
-    facts = [Present(msgspec.json.encode(entries_of(cause)[-1].change), [cause.id], _NO_NODE) for cause in causes]
-    return replace(page, present=[*page.present, *facts])
+    return replace(page, present=[facts for facts in page.present if facts.nodes != _NO_NODE])
 
 
 def _tagged(change: Change) -> Change:
@@ -190,7 +165,7 @@ def _joined(
 ) -> list[Episode]:
     """Return one episode for each time that a cause lasted, with the impact of the times that it was `shown`.
 
-    Its beginning can have expired, or be on an earlier page. Then its first episode has the only known start.
+    Its beginning can have expired. Then its first episode has the only known start.
     """
     causes = _paired(cause, entries, min((episode.start for episode in shown), default=_OPEN))
     if cause == STORE:

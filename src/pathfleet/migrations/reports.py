@@ -9,18 +9,16 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.core.config.releases import Release, releases
-from pathfleet.core.config.rollout import applied
 from pathfleet.core.report import examination, node, users
 from pathfleet.core.report.node import Versions
 from pathfleet.errors import Malformed
 from pathfleet.migrations.bundles import unread_kind
 
 #: The oldest release that works beside this one.
-_OLDEST_PEER: Final = (0, 7)
+_OLDEST_PEER: Final = (0, 8)
 _FIRST_WITH_USERS: Final = (0, 3)
 _FIRST_WITH_EXAMINATION: Final = (0, 4)
 _FIRST_WITH_KINDS: Final = (0, 5)
-_FIRST_WITH_RECHECK_DEFAULT: Final = (0, 8)
 
 
 class _Head(Struct):
@@ -48,13 +46,10 @@ def migrated(values: Mapping[str, bytes]) -> Mapping[str, bytes]:
     return current
 
 
-def may_lack_recheck_default(values: Mapping[str, bytes], *, is_online: bool) -> bool:
-    """Return whether a member may have a release that does not add `recheck_wwid` to its files."""
-    if node.KEY not in values:
-        return not is_online or applied.KEY in values  # an online node without any value does not run pathfleet
-    head = _head_of(values)
-    release = _release_of(head) if head else None
-    return release is None or release < _FIRST_WITH_RECHECK_DEFAULT
+def is_outdated(version: str) -> bool:
+    """Return whether a version of pathfleet is too old to work beside this one."""
+    release, _ = releases([version])
+    return release is not None and release < _OLDEST_PEER
 
 
 def _head_of(values: Mapping[str, bytes]) -> _Head | None:

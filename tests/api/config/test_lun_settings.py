@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-import msgspec
-import pytest
-
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.config.node_setup import Seen, Setup
 from pathfleet.core.config.outranking import MappedLun
 from pathfleet.core.storage.tasks import ReadSetup
-from pathfleet.errors import Malformed
 from pathfleet.executor.server.service import TaskSocket
 from tests.api.site import site
 
@@ -17,22 +13,18 @@ CONFIG = "defaults {\n\tno_path_retry 7\n}\n"
 
 
 class Files:
-    """An executor with one local file. That of the previous release rejects a field that it does not know."""
+    """An executor with one local file."""
 
-    def __init__(self, *, is_previous):
-        self.is_previous = is_previous
+    def __init__(self):
         self.done = []
 
     async def do(self, task, **_):
-        if self.is_previous and msgspec.to_builtins(task) != {"task": "setup"}:
-            raise Malformed("invalid task: Object contains unknown field `only-files`")
         self.done.append(task)
         return Setup(Seen({}, earlier=(CONFIG,), paths=("/etc/multipath.conf",)))
 
 
-@pytest.mark.parametrize("is_previous", [False, True])
-async def test_a_setting_names_its_file(tmp_path, is_previous):
-    executor, asked = Files(is_previous=is_previous), []
+async def test_a_setting_names_its_file(tmp_path):
+    executor, asked = Files(), []
 
     async def effective():
         asked.append("multipathd")
@@ -45,7 +37,7 @@ async def test_a_setting_names_its_file(tmp_path, is_previous):
         said = await a.data("/nodes/a/multipath/settings/3600a")
     (retry,) = (row for row in said["settings"] if row["keyword"] == "no_path_retry")
     assert (retry["value"], retry["source"]) == ("7", "defaults, local multipath.conf")
-    assert (asked, executor.done) == (["multipathd"], [ReadSetup(only_files=not is_previous)])
+    assert (asked, executor.done) == (["multipathd"], [ReadSetup(only_files=True)])
 
 
 class NoTraffic:

@@ -6,7 +6,7 @@ import pytest
 
 from pathfleet.api.client.forward import DEADLINE_SECONDS, Peers
 from pathfleet.core.storage.tasks import TASK_SECONDS, ZeroTemporary
-from pathfleet.errors import CannotTell, Malformed, NotFound
+from pathfleet.errors import CannotTell
 from pathfleet.store import File
 from pathfleet.system.services import executor
 from tests.api.executors import served
@@ -58,23 +58,13 @@ MANY = (
 )
 
 
-@pytest.mark.parametrize("old", [None, "executor", "agent"])
 @pytest.mark.parametrize("node", ["a", "b"])
-async def test_all_storages_take_one_task_and_have_the_status_of_each(tmp_path, monkeypatch, node, old):
-    ask = Peers.ask
-
-    async def without_the_route(self, node, path, *arguments, **options):
-        if path[-1] == "storage":
-            raise NotFound("no such path")
-        return await ask(self, node, path, *arguments, **options)
-
-    san = San(fails={(node, "GroupStatuses"): Malformed("invalid task")} if old == "executor" else {})
-    if old == "agent":
-        monkeypatch.setattr(Peers, "ask", without_the_route)
+async def test_all_storages_take_one_task_and_have_the_status_of_each(tmp_path, node):
+    san = San()
     async with served(tmp_path, san) as here:
         here.memory.files["storage.cfg"] = File(MANY.encode(), "2")
         found = {each.pop("storage"): each for each in await here.data(f"/nodes/{node}/storage")}
-        assert old or san.told == [(node, "GroupStatuses")]
+        assert san.told == [(node, "GroupStatuses")]
         assert [*found] == ["san", "vms", *(f"lost{number}" for number in range(5))]
         assert found == {name: await here.data(f"/nodes/{node}/storage/{name}/status") for name in found}
         assert (await here.get("/nodes/nowhere/storage")).status_code == 404

@@ -87,7 +87,7 @@ async def test_the_end_of_a_window_without_an_outage_says_so(cluster):
     ended = await cluster.ask("maintenance", "end", "--no-outage")
     assert (ended.code, ended.err) == (0, "")
     assert ended.out == "window 1 for fabric A has ended: all paths work, but fabric A was never seen down\n"
-    assert (await cluster.ask("maintenance", "end", "1", "--expect-outage")).code == 2
+    assert (await cluster.ask("maintenance", "end", "1")).code == 2
 
 
 async def test_impact_waits_for_the_repair(cluster, monkeypatch):

@@ -23,7 +23,6 @@ from pathfleet.errors import StoreError
 from tests.agent import outages
 from tests.agent.outages import DAY
 from tests.api.site import Site, site
-from tests.cli.api import answering
 from tests.cli.commands import Ran, run_beside
 from tests.core.fabric.san import Fault, San, published, stored, topology
 from tests.fakes import MemoryStore
@@ -244,10 +243,3 @@ async def test_a_wrong_question_is_refused(arguments, code, message) -> None:
         ran = await ask(here, *arguments)
     assert (ran.code, ran.out) == (code, "")
     assert message in ran.err
-
-
-async def test_an_older_agent_is_named_as_the_reason(tmp_path) -> None:
-    async with answering(tmp_path / "api", b"", lacks="/report"):
-        ran = await run_beside("report", api_socket=str(tmp_path / "api"))
-    assert ran.code == 69
-    assert "upgrade pathfleet" in ran.err

@@ -4,7 +4,7 @@ from pathfleet.cluster.storage import in_use
 from pathfleet.core.fabric.impact.answer import Impact, Loss
 from pathfleet.core.report.users import User, Users
 from pathfleet.core.storage.tasks import Holder
-from pathfleet.errors import Malformed, Refused, Unreachable
+from pathfleet.errors import Refused, Unreachable
 from tests.cluster.hosts import WWID, San
 from tests.core.fabric.small_cluster import INFO, column, followed
 
@@ -61,7 +61,6 @@ async def test_a_node_without_storage_tasks_gets_only_a_warning():
     ("error", "line"),
     [
         pytest.param(None, "db on b: mount /srv", id="answers"),
-        pytest.param(Malformed("unknown task"), "db on b: mount /srv", id="an old release"),
         pytest.param(Unreachable("node b is off"), "cannot list all that uses them: node b is off", id="unreachable"),
         pytest.param(TimeoutError(), "cannot list all that uses them: node b: it takes more than 5 s", id="too slow"),
     ],

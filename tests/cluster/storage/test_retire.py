@@ -12,7 +12,7 @@ from pathfleet.cluster.storage.retire import retire
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import Holder
 from pathfleet.core.text.plan import Dangerous
-from pathfleet.errors import CannotTell, Malformed, NotFound, Refused, Unreachable
+from pathfleet.errors import CannotTell, NotFound, Refused, Unreachable
 from pathfleet.store import Member, Members
 from tests.cluster.hosts import GIB, STORAGES, WWID, Host, San, Told, goes_down, opened
 from tests.core.tables import table
@@ -99,9 +99,9 @@ async def test_a_lun_can_leave_some_nodes(by_proxmox: bool) -> None:
     assert (san.hosts["a"].map, san.hosts["b"].map) == (GIB, None)
 
 
-async def test_the_map_can_come_back_on_an_older_release() -> None:
+async def test_the_map_can_come_back_if_a_node_cannot_keep_it_retired() -> None:
     san = San()
-    san.fails["b", "KeepRetired"] = Malformed("invalid task")
+    san.fails["b", "KeepRetired"] = Unreachable("no reply")
     async with opened(san, storages="") as store:
         (remark,) = (await retire(store, san, WWID, Consent(), Told())).remarks
     assert remark.startswith("node b: a rescan or a reboot can bring the map back")

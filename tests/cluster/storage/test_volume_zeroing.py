@@ -12,7 +12,7 @@ from pathfleet.cluster.storage.volume_removal import free
 from pathfleet.cluster.storage.volumes import Volumes
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.volumes import is_temporary
-from pathfleet.errors import Busy, Malformed, Refused, Unreachable
+from pathfleet.errors import Busy, Refused, Unreachable
 from tests.cluster.hosts import GIB, STORAGES, San, Told, goes_down, opened
 
 DISK = "vm-100-disk-0"
@@ -160,12 +160,3 @@ async def test_two_nodes_never_overwrite_the_same_volume(name):
         san.go.set()
         await first
     assert san.steps("ZeroVolume", "RemoveVolume") == [("a", "ZeroVolume"), ("a", "RemoveVolume")]
-
-
-async def test_an_older_executor_creates_no_volume_with_old_data():
-    san = San()
-    san.fails["a", "CreateTemporary"] = Malformed("invalid task")
-    async with opened(san) as store:
-        with pytest.raises(Refused, match="upgrade pathfleet there"):
-            await allocated(Volumes(store, san, "a"))
-    assert san.volumes == {}

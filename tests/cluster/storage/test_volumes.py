@@ -441,7 +441,7 @@ async def test_the_last_report_names_the_guests_that_an_executor_cannot_find(pat
     disk = DefinedDisk("VM web", mark(path), is_missing=True)
     found = examination.Examination(1, traits=libvirt.traits(BootFacts(defined_disks=(disk,)), None))
     async with opened(san) as store:
-        info = {"multipathd": "running", "start": 1, "versions": {"pathfleet": "0.7.0"}}
+        info = {"multipathd": "running", "start": 1, "versions": {"pathfleet": "0.8.0"}}
         store.memory.values["b"] = {
             "pathfleet": stamp(info, int(time.time())),
             examination.KEY: examination.encode(found),

@@ -16,7 +16,7 @@ from tests.core.examined import WWID, column
 SHUTDOWN = 1_800_000_000
 
 
-def info(time, release="0.7.0", **more):
+def info(time, release="0.8.0", **more):
     return wire.stamp(node.content(node.NodeInfo("running", 1, node.Versions(release), **more)), time)
 
 

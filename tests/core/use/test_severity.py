@@ -26,7 +26,7 @@ FAILED = MapReport("failed", 0, 2)
 
 
 def node(*users, **more):
-    return sites.node(*users, **{"info": agent(release="0.7.0")} | more)
+    return sites.node(*users, **{"info": agent(release="0.8.0")} | more)
 
 
 OUTAGES = {
@@ -101,7 +101,7 @@ def test_the_silence_of_a_node_makes_no_loss_worse(users):
 
 @pytest.mark.parametrize(("age", "users", "is_settled"), [(5, (), False), (15, (), True), (5, (VM,), True)])
 def test_a_new_agent_gets_time_to_rule_out_a_use(age, users, is_settled):
-    examined = failed(*users, examination=None, info=replace(agent(release="0.7.0"), start=NOW - age))
+    examined = failed(*users, examination=None, info=replace(agent(release="0.8.0"), start=NOW - age))
     condition, _ = of_problems(problems(examined), examined)
     assert (condition.severity, condition.settled) == ("error", is_settled)
 

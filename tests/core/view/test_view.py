@@ -234,7 +234,7 @@ def test_an_alias_that_a_node_lacks_is_advice_until_that_node_has_it():
 def test_a_stopped_executor_counts_without_a_configuration_because_it_reads_the_journal():
     log = {_log.KEY: _log.encode(_log.NodeLog(_log.VERSION, unread="no executor", lacks_executor=True))}
     blind = values(versions={"pathfleet": "0.6.0"}) | executor(None, NOW - STALE - 1) | log
-    view = view_of({"a": blind, "b": values(versions={"pathfleet": "0.7.0"})}, NOW)
+    view = view_of({"a": blind, "b": values(versions={"pathfleet": "0.8.0"})}, NOW)
     assert told(view)[:2] == (["executor-not-running"], "WARNING")
     assert "no executor" in [gap.why for gap in view.status(NOW).unexamined]
 

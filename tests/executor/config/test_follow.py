@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import shutil
 import time
 from collections.abc import AsyncIterator
@@ -20,7 +19,6 @@ from pathfleet.core.config.record import Files as Contents
 from pathfleet.core.config.render import Wanted, wanted
 from pathfleet.core.config.rollout import applied, stages
 from pathfleet.core.config.rollout.applied import Applied
-from pathfleet.core.report import node as node_value
 from pathfleet.core.wire import wire
 from pathfleet.errors import Refused, StoreError
 from pathfleet.executor.config import follow
@@ -272,29 +270,19 @@ async def test_a_failed_configuration_is_retried_only_on_request(cluster: Cluste
         await cluster.errors(3)
 
 
-async def publish_release(cluster: Cluster, name: str, release: str) -> None:
-    info = {"time": int(time.time()), "multipathd": "running", "start": 1, "versions": {"pathfleet": release}}
-    async with open_store(cluster.url, node=name) as store:
-        await store.put(node_value.KEY, json.dumps(info).encode())
-
-
 @pytest.fixture
 async def upgraded(cluster: Cluster) -> Cluster:
-    """The cluster with the files of 0.7. Only its node pve3 still reports that release."""
+    """The cluster with the files of 0.7."""
     plan = wanted(CFG, b"", version="0.11.1")
-    for name, host in cluster.hosts.items():
+    for host in cluster.hosts.values():
         assert await host.applier.apply(replace(plan, drop_ins=plan.drop_ins.without_default)) == Outcome(DIGEST)
-        await publish_release(cluster, name, "0.7.0" if name == "pve3" else "0.8.0")
     async with open_store(cluster.url, node="pve1") as store:
         await write(store, FILE, CFG)
     return cluster
 
 
-async def test_returning_paths_are_rechecked_one_node_at_a_time_once_all_are_upgraded(upgraded: Cluster) -> None:
+async def test_returning_paths_are_rechecked_one_node_at_a_time_after_an_upgrade(upgraded: Cluster) -> None:
     async with upgraded.following():
-        await upgraded.all_say(DIGEST)
-        assert upgraded.log == []
-        await publish_release(upgraded, "pve3", "0.8.0")
         await until(lambda: len(upgraded.log) == 6)
         await upgraded.all_say(DIGEST)
     assert [what for what, _ in upgraded.log] == ["begins", "ends"] * 3
@@ -304,7 +292,6 @@ async def test_returning_paths_are_rechecked_one_node_at_a_time_once_all_are_upg
 
 
 async def test_a_failure_of_one_node_keeps_the_default_from_the_others(upgraded: Cluster) -> None:
-    await publish_release(upgraded, "pve3", "0.8.0")
     async with open_store(upgraded.url, node="pve1") as store:
         await rollout_state.note_failure(store, DIGEST, "pve1", "multipathd crashed")
     assert await upgraded.follower("pve1").once() == Outcome(DIGEST, "multipathd crashed")

@@ -220,8 +220,7 @@ class Recorder:
         page = await self.read(lambda db: continuation.page(db, after, now))
         # a crash loses measured times from before the gap
         slow = await self.slow_times(after - slow_times.WRITE_SECONDS - LAG_SECONDS, page.until, bool)
-        page = replace(page, written_until=written_until, slow=slow, labels=await self.labels())
-        return migration.with_open_causes(page)
+        return replace(page, written_until=written_until, slow=slow, labels=await self.labels())
 
     async def read(self, work: Callable[[Connection], T]) -> T:
         """Return the result of `work` on the file, also while this node does not record. Raises StoreError."""

@@ -12,7 +12,7 @@ from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.traffic.current import polling_interval_in
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded
-from pathfleet.cluster.client.node_tasks import asked, if_supported
+from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config.lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
 from pathfleet.core.config.node_setup import Seen
@@ -90,10 +90,7 @@ async def _stall(call: Call, wwid: str, polling_interval: int | None) -> Stall:
 async def _files(call: Call) -> Seen | None:
     try:
         async with asyncio.timeout(_FILES_SECONDS):
-            nodes, node = Executors(call), call.service.node
-            setup = await if_supported(nodes, node, ReadSetup(only_files=True))
-            if setup is None:
-                setup = await nodes.do(node, ReadSetup())
+            setup = await Executors(call).do(call.service.node, ReadSetup(only_files=True))
             return setup.names
     except (PathfleetError, TimeoutError):
         return None

@@ -18,6 +18,7 @@ from pathfleet.api.incidents.reading import ALL, by_id, errors_since, harmed_lun
 from pathfleet.api.load.slow_times import guest_called, slow_times_in
 from pathfleet.api.lookup.operations import LookupQuery, search
 from pathfleet.api.server.operation import Call, operation
+from pathfleet.api.view.matrix import VersionDocument
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.config import revert
 from pathfleet.cluster.store.tokens import Role
@@ -37,6 +38,7 @@ from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import quantities
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreachable
+from pathfleet.migrations.reports import is_outdated
 from pathfleet.store import Store
 
 Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
@@ -321,7 +323,9 @@ def recording_peers(live: Live, peers: Peers, own: str, holders: Holders | None)
 
 
 async def _ask(peers: Peers, node: str, after: int) -> Copy:
-    await peers.ask(node, ("version",), object, deadline_seconds=_PROBE_SECONDS)
+    peer = await peers.ask(node, ("version",), VersionDocument, deadline_seconds=_PROBE_SECONDS)
+    if is_outdated(peer.version):  # its pages have another form, and a copy would stay in this node's file
+        raise Unreachable("its release of pathfleet is too old")
     path = ("cluster", "multipath", "history", "after", str(after))
     return await peers.ask(node, path, Copy, deadline_seconds=_COPY_SECONDS)
 

@@ -26,7 +26,7 @@ from pathfleet.core.storage.storagecfg import Storage, Unfit
 from pathfleet.core.storage.tasks import TASK_SECONDS
 from pathfleet.core.storage.volumes import LogicalVolume, SizeText, VolumeName
 from pathfleet.core.use.contents import nodes_by_volume, users_in
-from pathfleet.errors import CannotTell, NotFound, PathfleetError
+from pathfleet.errors import CannotTell, PathfleetError
 
 #: Another node waits for its executor, and only then can it say why a group is unknown.
 _QUERY_SECONDS: Final = TASK_SECONDS + 10.0
@@ -139,7 +139,8 @@ async def status(call: Call, node: str, storage: str) -> StorageStatus:
     """Return the size of the storage, and whether the node can use it."""
     found = await _on(call, node, storage)
     if node != call.service.node:
-        return await _status_on(call, node, storage)
+        path = ("storage", storage, "status")
+        return await forwarded(call, node, path, StorageStatus, deadline_seconds=_QUERY_SECONDS)
     return (await _own_statuses(call, [found]))[storage]
 
 
@@ -154,20 +155,10 @@ async def statuses(call: Call, node: str) -> list[NamedStatus]:
     """Return each multipath and lvm storage that is enabled for the node. The node reads its LUNs only once."""
     known = (await storages_.read(call.service.store)).storages.storages.values()
     places = [place for place in known if place.kind in storagecfg.KINDS and place.serves(node)]
-    if node == call.service.node:
-        found = await _own_statuses(call, places)
-    else:
-        try:
-            return await forwarded(call, node, ("storage",), list[NamedStatus], deadline_seconds=_QUERY_SECONDS)
-        except NotFound:  # during an upgrade, the node may lack this operation
-            if node not in call.service.live.columns:
-                raise
-        found = {each.id: await _status_on(call, node, each.id) for each in places}
+    if node != call.service.node:
+        return await forwarded(call, node, ("storage",), list[NamedStatus], deadline_seconds=_QUERY_SECONDS)
+    found = await _own_statuses(call, places)
     return [NamedStatus(**asdict(each), storage=name) for name, each in found.items()]
-
-
-async def _status_on(call: Call, node: str, storage: str) -> StorageStatus:
-    return await forwarded(call, node, ("storage", storage, "status"), StorageStatus, deadline_seconds=_QUERY_SECONDS)
 
 
 async def _own_statuses(call: Call, places: list[Storage]) -> dict[str, StorageStatus]:

@@ -117,13 +117,7 @@ class Peers:
             from pathfleet.cluster.storage import lun_list
 
             return await lun_list.of_this_node(Path(self._settings.sysfs), brief=brief, lean=True)
-        try:
-            return await self._get(node, ("disks", "luns"), tuple[Disk, ...], query={"brief" if brief else "lean": 1})
-        except PathfleetError as error:
-            if isinstance(error, Unreachable):
-                raise
-        # during an upgrade, the agent may reject those parameters
-        return await self._get(node, ("disks", "luns"), tuple[Disk, ...])
+        return await self._get(node, ("disks", "luns"), tuple[Disk, ...], query={"brief" if brief else "lean": 1})
 
     async def ports(self, node: str) -> NodePorts:
         """Return the HBA ports and NICs of a node."""

@@ -41,7 +41,6 @@ _EXIT_OUTAGE: Final = 1
 @window_argument
 @waiting_options
 @click.option("--no-outage", is_flag=True, help="Cancel the work, or end work that takes no path down.")
-@click.option("--expect-outage", is_flag=True, hidden=True)  # the default, but without the question
 @confirm.changes(force="End now. Missing paths become ordinary problems.")
 @render.output_option()
 @click.pass_context
@@ -52,7 +51,6 @@ def end(
     timeout: int,
     steady: int,
     no_outage: bool,
-    expect_outage: bool,
     consent: Asking,
     output: str,
 ) -> None:
@@ -67,14 +65,12 @@ def end(
     Exit code: 0 ended; 1 ended, but LUNs had an outage; 2 the work is not done, or HA's guests cannot return; 3 that
     is unknown, or HA does not confirm.
     """
-    if no_outage and expect_outage:
-        raise click.UsageError("--no-outage and --expect-outage exclude each other")
 
     async def work(store: Store) -> tuple[MaintenanceWindow, str | None]:
         nonlocal no_outage
         seen = await live.look(store, node=store.node)
         found = windows.find(seen.fabric, window, or_last=True)
-        if consent.can_ask and not (no_outage or expect_outage or consent.force):
+        if consent.can_ask and not (no_outage or consent.force):
             no_outage = await _is_canceled(found, seen)
         deadline = time.monotonic() + (0 if consent.dry_run else timeout)
         return await _wait_and_end(store, seen, found, consent, deadline, steady=steady, no_outage=no_outage)

@@ -24,7 +24,7 @@ from pathfleet.core.storage import tasks
 from pathfleet.core.storage.log_task import ReadMessages
 from pathfleet.core.text.words import count
 from pathfleet.core.view.view import View
-from pathfleet.errors import Malformed, PathfleetError
+from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 
@@ -79,8 +79,7 @@ async def _evidence(peers: Peers, node: str, since: int, until: int) -> NodeEvid
         try:
             return await request
         except PathfleetError as error:
-            is_unknown_task = isinstance(error, Malformed) and "invalid task" in str(error)
-            failures["its release of pathfleet is too old" if is_unknown_task else str(error)].append(subject)
+            failures[str(error)].append(subject)
             return None
 
     asked_topology = peers.do(node, tasks.ReadTopology())

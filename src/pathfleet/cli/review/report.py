@@ -21,7 +21,7 @@ from pathfleet.core.review import page
 from pathfleet.core.review.document import SanReport
 from pathfleet.core.review.outline import Table
 from pathfleet.core.review.sections import outline
-from pathfleet.errors import NotFound, PathfleetError
+from pathfleet.errors import PathfleetError
 
 _PATH: Final = ("cluster", "multipath", "report")
 #: The agent may read 13 months, and ask other nodes.
@@ -74,7 +74,7 @@ def report(
         ctx.exit(0 if is_complete else _EXIT_INCOMPLETE)
     asked = {"component": component and component_id(current, component), "since": since, "until": until}
     query = {name: value for name, value in asked.items() if value is not None}
-    review = _read(Client(current.api_socket_file, deadline_seconds=_DEADLINE_SECONDS), query)
+    review = Client(current.api_socket_file, deadline_seconds=_DEADLINE_SECONDS).get(_PATH, SanReport, query)
     if html:
         _write_page(review, html)
     render.show(review, output, lambda: render.print_lines(lines(review, render.terminal_width())))
@@ -95,16 +95,6 @@ def _write_page(review: SanReport, file: Path) -> None:
                 if stream.read(len(start)) not in (b"", start):
                     raise PathfleetError(f"{file} exists already; choose another name, or remove it")
     saved.write(file, page.page(review).file.encode())
-
-
-def _read(client: Client, query: dict[str, str | int]) -> SanReport:
-    """Return the report of the agent. Raises PathfleetError."""
-    try:
-        return client.get(_PATH, SanReport, query)
-    except NotFound as error:
-        if not str(error).startswith("no such path"):
-            raise
-    raise PathfleetError("the agent is too old for reports; upgrade pathfleet, and restart pathfleet-agent")
 
 
 def lines(review: SanReport, width: int | None) -> Iterator[Line]:

@@ -3,24 +3,23 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster.client.node_tasks import Nodes, asked, if_supported, named
+from pathfleet.cluster.client.node_tasks import Nodes, asked, named
 from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.residents import last_users
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.storage.holders import is_machine
-from pathfleet.core.storage.tasks import AllOpeners, Holder, Openers, UsersByLun
+from pathfleet.core.storage.tasks import AllOpeners, Holder, UsersByLun
 from pathfleet.core.text.words import listed
 from pathfleet.errors import CannotTell, PathfleetError, Refused
 
 #: The answer of `impact` does not depend on the list of users, so it waits no longer than this.
 _LISTING_SECONDS: Final = 5.0
-#: An executor without the task `AllOpeners` needs 0.1 s for each LUN.
 _CHECK_SECONDS: Final = 60.0
 
 
@@ -84,7 +83,7 @@ async def node_users(
             raise Refused("its executor is disabled")
         try:
             async with asyncio.timeout(seconds):
-                return await _users_by_lun(nodes, node, luns_by_node[node])
+                return await nodes.do(node, AllOpeners())
         except TimeoutError:
             raise CannotTell(f"it takes more than {seconds:g} s") from None
 
@@ -96,12 +95,6 @@ async def node_users(
                 users[node, wwid] = reply.users[wwid]
     boot_changed = {node: reply.boot_changed for node, reply in replies.items() if reply.boot_changed}
     return NodeUsers(users, errors, boot_changed)
-
-
-async def _users_by_lun(nodes: Nodes, node: str, wwids: Sequence[str]) -> UsersByLun:
-    if found := await if_supported(nodes, node, AllOpeners()):
-        return found
-    return UsersByLun({wwid: (await nodes.do(node, Openers(wwid))).users for wwid in wwids})
 
 
 async def with_use(found: Impact, san: Fabric, nodes: Nodes) -> Impact:

@@ -37,7 +37,6 @@ from pathfleet.core.storage.tasks import MapUse, Paths
 from pathfleet.core.storage.unfinished_work import Work
 from pathfleet.core.text import typed_names
 from pathfleet.core.use.guests.usage import Usage
-from pathfleet.errors import Malformed
 from pathfleet.store import Store
 
 _AGAIN: Final = "run `pathfleet storage retire {} --node {}`"
@@ -222,9 +221,8 @@ async def _keep_retired(store: Store, nodes: Nodes, wwid: str, where: list[str],
         tell(Step(node, "gives the LUN no map until it is allowed again"))
     remarks = [f"node {node}: {remark}" for node, answer in answers.items() for remark in answer.remarks]
     for node, error in errors.items():
-        why = "its release of pathfleet cannot prevent that" if isinstance(error, Malformed) else error
         remarks.append(
-            f"node {node}: a rescan or a reboot can bring the map back until you unmap the LUN: {why}; then"
+            f"node {node}: a rescan or a reboot can bring the map back until you unmap the LUN: {error}; then"
             f" {_AGAIN.format(quote(wwid), quote(node))}"
         )
     return remarks

@@ -97,7 +97,7 @@ async def allocate(here: Volumes, storage: str, wanted: Wanted, consent: Consent
             work = _allocating(place, volume.name, wanted, temporary)
             await record.enter_async_context(noted(here.store, summary, work=work))
             held.begin()
-            await zeroing.reserve(here, tasks.CreateTemporary(group, temporary, volume.size, volume.tags))
+            await here.do(tasks.CreateTemporary(group, temporary, volume.size, volume.tags))
         with zeroing.continuable(work):
             await zeroing.zero(here, partial(tasks.ZeroTemporary, group, temporary), tell)
             async with locks.of_group(here.store, group):
@@ -168,7 +168,7 @@ async def resize(
                 grown = await there.do(tasks.ResizeVolume(group, name, total))
                 await _refresh(here, group, name, (node for node in planned.active if node != there.node))
                 return grown
-            await zeroing.reserve(there, tasks.CreateTemporary(group, temporary, planned.added, extends=name))
+            await there.do(tasks.CreateTemporary(group, temporary, planned.added, extends=name))
         with zeroing.continuable(work):
             await zeroing.zero(there, partial(tasks.ZeroTemporary, group, temporary), tell)
             async with locks.of_group(here.store, group):

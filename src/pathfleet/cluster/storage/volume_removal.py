@@ -155,7 +155,7 @@ async def _references_to(
     references, errors = await ask(here.nodes, nodes, tasks.FindReferences(group.name, volume.name))
     for node, column in view.columns.items():
         paths = [volumes.uuid_path(group, volume)]  # a node cannot resolve it while the volume is inactive
-        if node not in references:  # it is left out, or has an older executor
+        if node not in references:  # it is left out, or its executor failed
             paths += volumes.paths_of(group.name, volume.name)
         found = references.get(node, References())
         references[node] = replace(found, guests=tuple(sorted({*found.guests, *libvirt.guests_with(paths, column)})))

@@ -26,7 +26,7 @@ from pathfleet.core.storage.unfinished_work import Work
 from pathfleet.core.storage.volumes import LogicalVolume
 from pathfleet.core.text.quantities import size_text
 from pathfleet.core.wire.wire import STALE
-from pathfleet.errors import Busy, Malformed, PathfleetError, Refused
+from pathfleet.errors import Busy, PathfleetError, Refused
 from pathfleet.store import Store
 
 #: The key of the temporary volume in the names of a `Work`.
@@ -95,16 +95,6 @@ async def remove(here: Volumes, group: str, leftovers: Iterable[Leftover]) -> No
         async with locks.of_group(here.store, group):
             with suppress(PathfleetError):
                 await here.nodes.do(leftover.node, tasks.RemoveTemporary(group, leftover.name))
-
-
-async def reserve(there: Volumes, task: tasks.CreateTemporary) -> None:
-    """Create a temporary volume. The caller holds the lock of the group."""
-    try:
-        await there.do(task)
-    except Malformed as error:
-        raise Refused(
-            f"the executor of node {there.node} cannot zero new space, nothing was changed; upgrade pathfleet there"
-        ) from error
 
 
 async def zero(there: Volumes, task_from: Callable[[int], tasks.Task[Zeroed]], tell: Tell) -> None:

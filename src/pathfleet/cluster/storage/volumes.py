@@ -8,7 +8,7 @@ from typing import Literal, TypeVar
 
 from msgspec import Struct
 
-from pathfleet.cluster.client.node_tasks import Nodes, if_supported
+from pathfleet.cluster.client.node_tasks import Nodes
 from pathfleet.cluster.storage import storages as storage
 from pathfleet.core.maps.health import Health
 from pathfleet.core.maps.listing import MapRow
@@ -109,10 +109,9 @@ class Volumes:
 
     async def _groups(self, names: tuple[str, ...]) -> tasks.GroupList:
         try:
-            known = await if_supported(self.nodes, self.node, tasks.GroupStatuses(names))
+            return await self.nodes.do(self.node, tasks.GroupStatuses(names))
         except PathfleetError as error:
             return tasks.GroupList(errors=dict.fromkeys(names, str(error)))
-        return known or tasks.GroupList()
 
     async def _status(self, place: Storage, maps: Maps, known: tasks.GroupList) -> StorageStatus:
         kinds = ",".join(sorted(place.content)) or "none"

@@ -19,7 +19,7 @@ from pathfleet.cluster.config.rollout_state import Cluster
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.store import losses
 from pathfleet.cluster.store.retry import patiently
-from pathfleet.cluster.view.node_values import NodeValues, is_removed, without_forgotten
+from pathfleet.cluster.view.node_values import NodeValues, is_removed
 from pathfleet.core.config import configuration, record, renames
 from pathfleet.core.config.record import Files
 from pathfleet.core.config.render import Wanted, wanted
@@ -269,29 +269,16 @@ class Follower:
             return replace(await self._unchanged(str(error)), is_held=isinstance(error, _HeldBack))
         return None if await self._resume(plan, cluster) else await self._in_turn(plan, cluster)
 
-    async def _are_all_upgraded(self) -> bool:
-        """Return whether each member that runs pathfleet adds the default too. Raises StoreError."""
-        from pathfleet.migrations.reports import may_lack_recheck_default  # noqa: PLC0415 - it loads all kinds of reports
-
-        stored = (await self._store.members()).nodes, await self._store.all_values()
-        members, values = await without_forgotten(self._store, *stored)
-        for name, member in members.items():
-            if may_lack_recheck_default(values.get(name, {}), is_online=bool(member.online)):
-                return False
-        return True
-
     async def _add_default(self, plan: Wanted) -> Outcome:
-        """Add pathfleet's default to files from before an upgrade, once all nodes are upgraded.
+        """Add pathfleet's default to files that an earlier release wrote.
 
         The digest stays, so no report shows a canary. Nodes take the lock in turn, and a failure stops the rest.
         """
         unchanged = Outcome(plan.digest)
         if time.monotonic() < self._next_default_at:
             return unchanged
-        # a try reads the values of all nodes, so the whole cluster makes one in each interval
+        # a try takes the lock of all rollouts, so the whole cluster makes one in each interval
         self._next_default_at = time.monotonic() + CHECK_SECONDS * len((await self._store.members()).nodes)
-        if not await self._are_all_upgraded():
-            return unchanged
         with contextlib.suppress(LockBusy):
             async with self._store.lock(stages.LOCK, wait_seconds=0):
                 cluster = await rollout_state.look(self._store, all_nodes=False)

@@ -1,4 +1,4 @@
-"""What counts as the outage that `maintenance end --expect-outage` waits for."""
+"""What counts as the outage that `maintenance end` waits for."""
 
 import pytest
 from msgspec.structs import replace
