@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from bench.row import Row
-from pathfleet.capture.logs.pasted.blocks import LOG_LIMIT
-from tests.capture.hosts import UP, listing
+from pathfleet.features.audit.logs.pasted.blocks import LOG_LIMIT
+from tests.features.audit.hosts import UP, listing
 
 MAPS = 1000
 #: Prints the processor time without imports, and the peak of memory in KiB. `ru_maxrss` would count the parent too.

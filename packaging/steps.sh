@@ -47,7 +47,7 @@ remove_bytecode() {
 # Up to release 0.3, a member of etcd got no drop-in that starts it again. This does not restart etcd.
 keep_etcd_up() {
     [ -e /etc/pathfleet/etcd/node.json ] || return 0
-    PYTHONPATH=/usr/lib/pathfleet "$python" -Ps -c 'from pathfleet.system.services.etcd_service import EtcdService
+    PYTHONPATH=/usr/lib/pathfleet "$python" -Ps -c 'from pathfleet.features.etcd_setup.etcd_service import EtcdService
 EtcdService().keep_up()' || echo 'Run `pathfleet cluster settings`, so that etcd starts again after an error.'
 }
 

@@ -21,9 +21,9 @@ def test_no_modules_import_each_other_even_late_or_only_for_types():
 _DOCUMENTS = (
     "core.view.status",
     "core.alerts.document",
-    "core.history.document",
-    "core.history.words",
-    "core.review.page",
+    "features.history.core.document",
+    "features.history.core.words",
+    "features.review.core.page",
     "core.storage.messages",
     "cli.doctor.problem_lines",
 )
@@ -40,8 +40,8 @@ _WITHOUT_REPORTS = (
     "cluster.config.drift",
     "cluster.doctor.mute_file",
     "cluster.storage.storage_changes",
-    "cluster.storage.volume_activation",
-    "cluster.storage.volume_allocation",
+    "features.volumes.activation",
+    "features.volumes.allocation",
     "cluster.store.store_files",
 )
 

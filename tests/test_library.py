@@ -11,9 +11,9 @@ from pathfleet.core.view.status import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
-from tests.capture.hosts import UP, cells, listing
 from tests.cli.api import AsyncClient
 from tests.cli.commands import run_beside
+from tests.features.audit.hosts import UP, cells, listing
 from tests.patience import until
 
 PAGE = Path(__file__).parents[1] / "docs/reference/python.md"

@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 
 from pathfleet.api.server import openapi
-from pathfleet.api.server.server import OPERATIONS
+from pathfleet.routes import OPERATIONS
 
 if __name__ == "__main__":
     document = msgspec.json.encode(openapi.document(OPERATIONS))

@@ -13,12 +13,12 @@ import click
 import msgspec
 
 from pathfleet.api.server.operation import Operation
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cli import COMMANDS, pathfleet
 from pathfleet.core.config.properties import PROPERTIES
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.guards import with_conditions
 from pathfleet.core.logs.hints import KINDS_AND_HINTS
+from pathfleet.routes import OPERATIONS
 
 REFERENCE = Path(__file__).parents[1] / "docs/reference"
 BEGIN = "<!-- tools/write_reference.py generates the text from here to the next mark. -->\n"

@@ -12,16 +12,16 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.agent.history import day_tables, faults, slow_times, tables
-from pathfleet.agent.history.recorder import history_file
 from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED
-from pathfleet.core.history.days.rows import DayRow, LunSize, Requests
-from pathfleet.core.history.document import HARMS, Change
-from pathfleet.core.history.episodes import CauseState, Episode
-from pathfleet.core.history.hits import Hit
-from pathfleet.core.history.no_alert import Alerting
-from pathfleet.core.load.document import LoadDiagnosis, LoadShare
-from pathfleet.core.load.slow_times import SlowRecord, SlowTime
+from pathfleet.features.history.agent import day_tables, faults, slow_times, tables
+from pathfleet.features.history.agent.recorder import history_file
+from pathfleet.features.history.core.days.rows import DayRow, LunSize, Requests
+from pathfleet.features.history.core.document import HARMS, Change
+from pathfleet.features.history.core.episodes import CauseState, Episode
+from pathfleet.features.history.core.hits import Hit
+from pathfleet.features.history.core.no_alert import Alerting
+from pathfleet.features.load.core.document import LoadDiagnosis, LoadShare
+from pathfleet.features.load.core.slow_times import SlowRecord, SlowTime
 from pathfleet.lab.fabric.san import San
 from pathfleet.lab.host.connections import pair_of
 from pathfleet.lab.storage.lvm import guest_title

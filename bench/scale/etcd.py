@@ -9,9 +9,9 @@ import subprocess
 from pathlib import Path
 
 from pathfleet.cluster.change.consent import Consent
-from pathfleet.cluster.etcd import join as etcd_join
-from pathfleet.cluster.etcd.member_files import Machine
-from pathfleet.system.services.etcd_service import EtcdService, endpoint
+from pathfleet.features.etcd_setup import join as etcd_join
+from pathfleet.features.etcd_setup.etcd_service import EtcdService, endpoint
+from pathfleet.features.etcd_setup.member_files import Machine
 
 
 class Etcd:

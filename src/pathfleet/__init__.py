@@ -6,17 +6,17 @@ from typing import TYPE_CHECKING
 from pathfleet.__about__ import __version__ as __version__
 
 if TYPE_CHECKING:
-    from pathfleet.capture.audit.audit import Audit
     from pathfleet.core.maps.listing import Answer
     from pathfleet.core.view.status import Status
     from pathfleet.errors import PathfleetError
+    from pathfleet.features.audit.audit import Audit
     from pathfleet.library import read_captures, read_cluster, read_node
 
 __all__ = ["Answer", "Audit", "PathfleetError", "Status", "read_captures", "read_cluster", "read_node"]
 
 _MODULES = {
     "Answer": "core.maps.listing",
-    "Audit": "capture.audit.audit",
+    "Audit": "features.audit.audit",
     "PathfleetError": "errors",
     "Status": "core.view.status",
 }

@@ -35,9 +35,9 @@ def cluster_tasks(store: Store, live: Live, alerts: ClusterSender, holders: Hold
     tasks: dict[str, Body] = {name: partial(holders.duty, body) for name, body in duties.items()}
     tasks |= {"live": holders.follow, "role": holders.run}
     # 3 MiB that other stores do not need; this runs at the start
-    from pathfleet.cluster.etcd.upkeep import Upkeep  # noqa: PLC0415
+    from pathfleet.features.etcd_setup.etcd_service import EtcdService  # noqa: PLC0415
+    from pathfleet.features.etcd_setup.upkeep import Upkeep  # noqa: PLC0415
     from pathfleet.store.etcd.engine import EtcdStore  # noqa: PLC0415
-    from pathfleet.system.services.etcd_service import EtcdService  # noqa: PLC0415
 
     if isinstance(store, EtcdStore):
         tasks["etcd"] = Upkeep(store, lambda: holders.on_duty.value, EtcdService()).run

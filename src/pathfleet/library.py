@@ -16,7 +16,7 @@ from pathfleet.local_maps import maps_of
 from pathfleet.settings import Settings, load
 
 if TYPE_CHECKING:
-    from pathfleet.capture.audit.audit import Audit
+    from pathfleet.features.audit.audit import Audit
 
 File = str | os.PathLike[str]
 
@@ -45,9 +45,9 @@ def read_captures(
 
     A source that cannot be read raises nothing: it is an unknown node.
     """
-    from pathfleet.capture.audit import audit  # noqa: PLC0415 - only an audit needs them
-    from pathfleet.capture.sources import ssh  # noqa: PLC0415 - only an audit needs them
-    from pathfleet.capture.sources.sources import read  # noqa: PLC0415
+    from pathfleet.features.audit import audit  # noqa: PLC0415 - only an audit needs them
+    from pathfleet.features.audit.sources import ssh  # noqa: PLC0415 - only an audit needs them
+    from pathfleet.features.audit.sources.sources import read  # noqa: PLC0415
 
     names = _names(sources)
     if not names:

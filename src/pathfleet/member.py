@@ -19,27 +19,19 @@ from pathfleet.agent.doctor.identities import IdentityWatch
 from pathfleet.agent.doctor.last_lvm_scan import LastScan
 from pathfleet.agent.fabric.node_ports import PortReader
 from pathfleet.agent.fabric.sessions import KnownSessions
-from pathfleet.agent.history.day_share import ShareMeter
-from pathfleet.agent.history.days import DayKeeper
-from pathfleet.agent.history.own_outages import OwnOutages
-from pathfleet.agent.history.recorder import Recorder
 from pathfleet.agent.io_errors.watches import (
     read_users_of_errors,
     watch_acknowledgment,
     watch_open_maps,
     watch_unchecked,
 )
-from pathfleet.agent.load.recorder import LoadRecorder
-from pathfleet.agent.load.slow_publisher import SlowPublisher
 from pathfleet.agent.logs.watch import LogWatch
 from pathfleet.agent.maps.collector import Collector, Snapshot
-from pathfleet.agent.maps.device_names import DeviceNames
 from pathfleet.agent.maps.on_demand import OnDemand
 from pathfleet.agent.maps.own_maps import read_for_command
 from pathfleet.agent.report.loop import NOT_COLLECTING, Agent, UeventSource
 from pathfleet.agent.report.without_store import OwnReport
 from pathfleet.agent.storage.plugin_disks import PluginDisks
-from pathfleet.agent.traffic.recorder import IoRecorder
 from pathfleet.agent.use.contents import ContentsPublisher
 from pathfleet.agent.use.last_users import follow_unmounts
 from pathfleet.agent.use.publisher import Reader, publish_users
@@ -48,14 +40,10 @@ from pathfleet.api.alerts.operations import ask_permit, elsewhere
 from pathfleet.api.client.exchange import transport_errors
 from pathfleet.api.client.forward import Peers
 from pathfleet.api.client.relay import Relay
-from pathfleet.api.history import operations as history
-from pathfleet.api.history.days import PeerDays
-from pathfleet.api.load.slow_times import diagnose
 from pathfleet.api.server.operation import Operation
-from pathfleet.api.server.server import OPERATIONS, Server
+from pathfleet.api.server.server import Server
 from pathfleet.api.server.service import Service
 from pathfleet.api.use.unused import ask_unused
-from pathfleet.cluster.alerts import deliveries
 from pathfleet.cluster.alerts.node_sender import OwnAlerts
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.alerts.store_failure import Outage
@@ -91,6 +79,13 @@ from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
 from pathfleet.core.use.ended import unusable_luns
 from pathfleet.duties import cluster_tasks
 from pathfleet.errors import PathfleetError, Unreachable
+from pathfleet.features.agent_parts import AgentParts
+from pathfleet.features.history import tasks as history_tasks
+from pathfleet.features.load import tasks as load_tasks
+from pathfleet.features.load.api import metrics as load_metrics
+from pathfleet.features.lookup.api import lun_below
+from pathfleet.features.lookup.device_names import DeviceNames
+from pathfleet.routes import OPERATIONS
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store.common.extras import LargeStore, extras
@@ -134,6 +129,7 @@ class Member:
         #: The tasks of the agent by name: those that need the open store, and those that go on without it.
         self._on_store: dict[str, Body] = {}
         self._beside: dict[str, Body] = {}
+        self._on_own_values: list[Callable[[Mapping[str, bytes]], None]] = []
         self._failures = collector.failures
         self._traffic = collector.traffic
         self._looked = asyncio.Event()
@@ -147,7 +143,6 @@ class Member:
             self._beside["guest-states"] = lambda: watch.follow(
                 own_report.may_pause_guests, own_report.read_again, self._looked
             )
-        self._add_loads(collector)
         own_report = OwnReport(
             lambda: self.agent,
             collector.failures,
@@ -156,7 +151,6 @@ class Member:
             with_size_zero=lambda: self._examiner.with_size_zero,
             has_disk=lambda disk: bool(collector.sysfs.size_bytes(disk)),
         )
-        self._device_names = DeviceNames(collector, Sysfs(Path(settings.sysfs)))
         self._beside["pathless"] = partial(
             collector.pathless.follow_kernel, self._snapshot, self._executor.do, self._wake
         )
@@ -172,10 +166,7 @@ class Member:
         )
         self._add_log(collector)
         self._add_alerts(collector, own_report, standby)
-        self._add_history()
-        self._add_days()
-        self._add_io_history(collector)
-        self._add_slow_times()
+        self._add_features(collector)
         self._add_users(collector, own_report, users)
         self._add_examination(collector, tidy)
         self._add_api(collector, operations)
@@ -257,63 +248,29 @@ class Member:
         if standby:
             self._beside["standby"] = partial(standby.run, lambda: self._own_alerts.routes)
 
-    def _add_history(self) -> None:
-        """Set up the history of the cluster, with the outages that this node had without the store."""
-        own_outages = OwnOutages(self._settings.node, self._own_alerts, self._state)
-        self._recorder = Recorder(
-            self._state,
-            self._live,
-            routes=self._alerts.known_routes,
-            peers=partial(history.recording_peers, self._live, self._peers, self._settings.node, self._holders),
-            correct_deliveries=partial(deliveries.correct_times, self._store),
-            own_outages=own_outages.episodes,
+    def _add_features(self, collector: Collector) -> None:
+        """Set up the optional jobs that have a part in the agent."""
+        agent = AgentParts(
+            node=self._settings.node,
+            state_directory=self._state,
+            collector=collector,
+            store=self._store,
+            live=self._live,
+            peers=self._peers,
+            holders=self._holders,
+            start=lambda: self.agent.start,
+            on_store=self._on_store,
+            beside=self._beside,
+            on_own_values=self._on_own_values,
         )
-        if self._holders:
-            sources = partial(history.sources, self._holders, self._peers)
-            self._beside["history"] = partial(self._recorder.run, self._holders.on_duty, sources)
-        else:
-            self._beside["history"] = self._recorder.run
-        self._on_store["own-outages-store"] = partial(own_outages.publish, self._store)
-        self._beside["own-outages"] = own_outages.follow
-        self._beside["own-outages-file"] = own_outages.keep
-
-    def _add_days(self) -> None:
-        """Set up the daily figures of LUNs and ports."""
-        node = self._settings.node
-        meter = ShareMeter(node, self._traffic, self._loads.totals) if self._traffic and self._loads else None
-        on_duty = self._holders.on_duty if self._holders else None
-        self._days = DayKeeper(node, self._recorder, self._live, meter, PeerDays(self._peers), on_duty=on_duty)
-        self._beside["days"] = self._days.run
-
-    def _add_io_history(self, collector: Collector) -> None:
-        """Set up the samples for the charts of this node's ports."""
-        self._io_recorder = IoRecorder(self._state) if collector.traffic else None
-        if self._io_recorder:
-            collector.on_sample = self._io_recorder.add
-            self._beside["io-history"] = self._io_recorder.run
-
-    def _add_loads(self, collector: Collector) -> None:
-        """Set up the samples of this node's guests and LUNs."""
-        self._loads: LoadRecorder | None = None
-        if traffic := collector.traffic:
-            self._loads = LoadRecorder(traffic.stat, lambda: traffic.measured, self._state)
-            traffic.on_paths = self._loads.sample
-            self._beside["load-history"] = self._loads.file.run
-
-    def _add_slow_times(self) -> None:
-        """Set up the tasks that tell the histories when a guest or LUN of this node is slow."""
-        self._slow: SlowPublisher | None = None
-        if self._loads:
-            in_cluster = partial(diagnose, node=self._settings.node, live=self._live, peers=self._peers)
-            slow = SlowPublisher(self._loads, in_cluster)
-            self._slow = slow
-            self._beside["slow-times"] = slow.follow
-            self._on_store["slow-times-store"] = lambda: slow.publish(self._store, self.agent.start)
+        self._load = load_tasks.set_up(agent)
+        self._history = history_tasks.set_up(agent, self._alerts, self._own_alerts, self._load, lun_below)
+        self._device_names = DeviceNames(collector, Sysfs(Path(self._settings.sysfs)))
 
     def _read_users(self, read: Reader, devices: Mapping[str, str]) -> Users:
         users = read(devices)
-        if self._loads:
-            self._loads.see_users(users)
+        if self._load.loads:
+            self._load.loads.see_users(users)
         return self._plugin_disks.added_to(users)
 
     def _add_users(self, collector: Collector, own_report: OwnReport, users: Reader) -> None:
@@ -365,6 +322,8 @@ class Member:
     def _add_api(self, collector: Collector, operations: Iterable[Operation]) -> None:
         """Set up the API, which serves all of the above on the socket and on the network."""
         settings = self._settings
+        traffic = collector.traffic
+        loads = self._load.loads
         service = Service(
             node=settings.node,
             store=self._store,
@@ -378,18 +337,15 @@ class Member:
             disks=partial(lun_list.of_this_node, Path(settings.sysfs)),
             expected=self,
             alerts=self._alerts,
-            history=self._recorder,
-            traffic=collector.traffic,
+            traffic=traffic,
             relay=self._relay,
             read_maps=self._read_maps,
             settings=settings,
             examine_without_lvm=partial(self._facts, skip_lvm=True),
             own_alerts=self._own_alerts,
-            devices=self._device_names.look_up,
-            io_history=self._io_recorder.history if self._io_recorder else None,
-            loads=self._loads,
-            days=self._days,
             read_ports=PortReader(Sysfs(Path(settings.sysfs)), self._snapshot, collector.traffic).read,
+            features=(self._load, self._history, self._device_names),
+            read_metrics=partial(load_metrics.read, traffic, loads) if traffic and loads else None,
         )
         self._server = Server(settings, service, self._secret, operations)
         self._beside["api-socket"] = self._server.serve_socket
@@ -433,8 +389,8 @@ class Member:
     def _check(self, stored: Mapping[str, bytes]) -> None:
         self.agent.check(stored)
         self._log.check(stored)
-        if self._slow:
-            self._slow.check(stored)
+        for check in self._on_own_values:
+            check(stored)
 
     def _see(self, snapshot: Snapshot) -> None:
         self._log.see(snapshot)

@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from pathfleet.agent.history import faults, tables
-from pathfleet.core.history.document import Change
+from pathfleet.features.history.agent import faults, tables
+from pathfleet.features.history.core.document import Change
 from tests.agent.outages import record
 
 START, NOW = 1000, 9000

@@ -5,13 +5,13 @@ from contextlib import closing
 
 from msgspec.structs import replace
 
-from pathfleet.agent.history import faults, tables
-from pathfleet.agent.history.recorder import history_file
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.history.document import HARMS, Change
-from pathfleet.core.history.episodes import CauseState, Episode
-from pathfleet.core.history.hits import Hit
-from pathfleet.core.history.no_alert import Alerting
+from pathfleet.features.history.agent import faults, tables
+from pathfleet.features.history.agent.recorder import history_file
+from pathfleet.features.history.core.document import HARMS, Change
+from pathfleet.features.history.core.episodes import CauseState, Episode
+from pathfleet.features.history.core.hits import Hit
+from pathfleet.features.history.core.no_alert import Alerting
 
 HOUR, DAY = 3600, 86400
 NODES = ("pve1", "pve2", "pve3", "pve4")

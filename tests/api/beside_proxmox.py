@@ -7,9 +7,9 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from pathfleet.api.server.operation import Call, operation
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cluster.config.author import author
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.routes import OPERATIONS
 from pathfleet.store.common.pveproxy import Pveproxy
 from tests.api.site import Site, site
 from tests.fakes import MemoryStore

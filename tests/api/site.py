@@ -16,13 +16,9 @@ from typing import Any
 
 import httpx2
 
-from pathfleet.agent.history.days import DayKeeper
-from pathfleet.agent.history.recorder import Recorder
-from pathfleet.agent.traffic.recorder import IoRecorder
 from pathfleet.api.client.forward import Peers
-from pathfleet.api.history.days import PeerDays
 from pathfleet.api.server.operation import Operation
-from pathfleet.api.server.server import OPERATIONS, Server
+from pathfleet.api.server.server import Server
 from pathfleet.api.server.service import Service
 from pathfleet.cluster.store.tokens import Access, Role, digest, secret_for
 from pathfleet.cluster.view.live import Live
@@ -39,6 +35,14 @@ from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.wire import wire
 from pathfleet.errors import NotRunning
+from pathfleet.features.history.agent.days import DayKeeper
+from pathfleet.features.history.agent.recorder import Recorder
+from pathfleet.features.history.api.other_nodes import PeerDays
+from pathfleet.features.history.service import HistoryService
+from pathfleet.features.load.agent.port_recorder import IoRecorder
+from pathfleet.features.load.service import LoadService
+from pathfleet.features.lookup.api import lun_below
+from pathfleet.routes import OPERATIONS
 from pathfleet.settings import Endpoint, Settings
 from pathfleet.system.alerts.deliver import NotDelivered
 from pathfleet.system.process.supervise import for_ever
@@ -256,11 +260,12 @@ async def site(
             of_luns,
             had or Had([]),
             alerts,
-            recorder,
             read_maps=partial(asyncio.sleep, 0, found) if reads_maps else None,
-            io_history=IoRecorder(Path(where)).history if reads_maps else None,
             settings=current if reads_maps else None,
-            days=DayKeeper(name, recorder, live, None, PeerDays(peers)),
+            features=(
+                LoadService(IoRecorder(Path(where)) if reads_maps else None),
+                HistoryService(recorder, DayKeeper(name, recorder, live, None, PeerDays(peers)), lun_below),
+            ),
         )
         server = Server(current, service, secret, operations)
         tokens = {role: await access.add(f"{role.value}-{name}", role) for role in Role}

@@ -10,7 +10,7 @@ from pathfleet.cli.etcd import cluster
 from pathfleet.settings import load
 from pathfleet.store import Store, open_store
 from tests.cli.commands import Ran, run_beside
-from tests.cluster.etcd_nodes import Node
+from tests.features.etcd_setup.nodes import Node
 
 needs_etcd = pytest.mark.skipif(
     not (shutil.which("etcd") and shutil.which("openssl")), reason="needs etcd: apt install etcd-server openssl"

@@ -7,13 +7,13 @@ from pathlib import Path
 import httpx2
 
 from pathfleet import member
-from pathfleet.agent.history import recorder
 from pathfleet.agent.maps import own_maps
 from pathfleet.agent.report import loop
 from pathfleet.api.client import relay
 from pathfleet.cluster.alerts import sender
 from pathfleet.cluster.view import holders, scaled_live
 from pathfleet.cluster.view.scaled_live import Pace
+from pathfleet.features.history.agent import recorder
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.clock import Clock
 from pathfleet.lab.fabric.san import San

@@ -12,7 +12,7 @@ from pathfleet.cluster.doctor import actions
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration
-from pathfleet.core.history.actions import AdminAction
+from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.errors import Refused
 from pathfleet.store.common.extras import Extras
 from tests.cluster.alert_node import ERP, Sender, values

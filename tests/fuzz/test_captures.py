@@ -6,13 +6,13 @@ import msgspec
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.capture.audit.audit import Audited
-from pathfleet.capture.bundle.anonymize import Anonymizer
-from pathfleet.capture.sources import contents
-from tests.capture import damage
-from tests.capture.hosts import archive, codes
-from tests.capture.reports import sos, supportconfig
-from tests.capture.texts import FOREIGN, HALF, SUBSYSTEM
+from pathfleet.features.audit.audit import Audited
+from pathfleet.features.audit.bundle.anonymize import Anonymizer
+from pathfleet.features.audit.sources import contents
+from tests.features.audit import damage
+from tests.features.audit.hosts import archive, codes
+from tests.features.audit.reports import sos, supportconfig
+from tests.features.audit.texts import FOREIGN, HALF, SUBSYSTEM
 
 DATA = Path(__file__).parents[1] / "data"
 SAMPLES = [

@@ -22,10 +22,10 @@ from pathfleet.cli.terminal import render
 from pathfleet.core.report import node as node_report
 from pathfleet.lab.fabric import san_file
 from pathfleet.store.sqlite import engine as sqlite
-from tests.capture import hosts
 from tests.cli.commands import Ran, run_beside
 from tests.cli.shell import Shell, needs_etcd
-from tests.cluster.etcd_nodes import Node
+from tests.features.audit import hosts
+from tests.features.etcd_setup.nodes import Node
 from tests.journals import JOURNALS
 from tests.lab.demos import furnished
 from tests.manual.pages import PAGES, ROOT, steps

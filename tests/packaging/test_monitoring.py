@@ -16,9 +16,9 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
 from pathfleet.api.metrics.metrics import LIMITS
 from pathfleet.api.server.openapi import PREFIX
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.errors import StoreError
+from pathfleet.routes import OPERATIONS
 from tests.api.site import site
 
 ROOT = Path(__file__).parents[2]

@@ -11,8 +11,8 @@ from pathlib import Path
 import click
 
 from pathfleet import cli
-from pathfleet.capture.bundle.model import LACKS
 from pathfleet.core.facts.boot import outlook
+from pathfleet.features.audit.bundle.model import LACKS
 
 SOURCE = Path(cli.__file__).parents[1]
 #: Texts that only look like commands, or that recognize commands in captures.

@@ -232,7 +232,7 @@ TABLE = {
         "cluster init", "cluster join", "cluster leave", "cluster settings", "cluster token",
     ),
     # this one calls the functions behind the commands
-    Own("cluster/etcd/test_membership.py::test_further_nodes_join_as_clients_and_change_their_role"): _own(
+    Own("features/etcd_setup/test_membership.py::test_further_nodes_join_as_clients_and_change_their_role"): _own(
         "cluster demote", "cluster promote",
     ),
     Own("cli/config/test_load.py::test_ten_luns_a_default_and_a_name_take_one_rollout"): _own("config load"),

@@ -2,9 +2,9 @@
 
 from contextlib import asynccontextmanager, closing
 
-from pathfleet.cluster.etcd.join_token import CLIENT
-from pathfleet.cluster.etcd.member_files import Machine, Record
 from pathfleet.errors import StoreError
+from pathfleet.features.etcd_setup.join_token import CLIENT
+from pathfleet.features.etcd_setup.member_files import Machine, Record
 from pathfleet.store.etcd.admin import Admin
 from pathfleet.store.etcd.url import parse
 from tests.patience import until

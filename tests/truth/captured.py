@@ -5,10 +5,10 @@ from __future__ import annotations
 import io
 from pathlib import Path
 
-from pathfleet.capture.audit.audit import Audit, Audited
-from pathfleet.capture.bundle import bundle
-from pathfleet.capture.bundle.model import Capture
-from pathfleet.capture.sources.this_node import capture_of
+from pathfleet.features.audit.audit import Audit, Audited
+from pathfleet.features.audit.bundle import bundle
+from pathfleet.features.audit.bundle.model import Capture
+from pathfleet.features.audit.sources.this_node import capture_of
 from pathfleet.lab.fabric.san import San
 from pathfleet.lab.host import node as hosts
 from pathfleet.lab.host.connections import LabConnections

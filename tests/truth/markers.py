@@ -21,7 +21,7 @@ _MARKED = (
     *("core.text.remedy", "core.wire.reasons", "core.use.severity"),
     *("core.report.fabric", "core.report.notes", "core.report.cause_users"),
     *("core.view.view", "core.view.summary", "core.view.lun_status", "core.text.words", "core.maps.glossary"),
-    *("capture.audit.audit", "capture.audit.problems", "cluster.alerts.*", "cluster.doctor.diagnosis"),
+    *("features.audit.audit", "features.audit.problems", "cluster.alerts.*", "cluster.doctor.diagnosis"),
 )
 #: These have only keys.
 _UNMARKED = ("core.fabric.model.grouping", "core.fabric.model.arrays")

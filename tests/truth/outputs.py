@@ -21,14 +21,14 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.api.client.client import Client
 from pathfleet.api.metrics.metrics import Cluster, Scrape
-from pathfleet.capture.bundle import bundle
-from pathfleet.capture.bundle.model import Doubt
 from pathfleet.cli.client.peers import Peers
 from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import Unreachable
+from pathfleet.features.audit.bundle import bundle
+from pathfleet.features.audit.bundle.model import Doubt
 from pathfleet.lab.fabric import san_file
 from tests.truth import procedures, timelapse
 from tests.truth.admin import without_threads

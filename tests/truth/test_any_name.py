@@ -12,11 +12,8 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent.maps.device_names import DeviceNames, _current
 from pathfleet.cli.lookup.describe import show
 from pathfleet.core.logs.binding import device_number
-from pathfleet.core.lookup.answer import NameMatch, NameMatches, NodeDevice
-from pathfleet.core.lookup.names import read_name
 from pathfleet.core.maps.health import Facts
 from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.maps.maps import Daemon, Map, PathGroup
@@ -26,6 +23,9 @@ from pathfleet.core.report.notes import port_name
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, MOUNT, User
 from pathfleet.errors import NotFound
+from pathfleet.features.lookup.core.answer import NameMatch, NameMatches, NodeDevice
+from pathfleet.features.lookup.core.names import read_name
+from pathfleet.features.lookup.device_names import DeviceNames, _current
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric.faults import inflict
 from pathfleet.lab.storage.lvm import Tools
@@ -112,7 +112,7 @@ def test_the_search_has_the_device_of_each_node_that_it_asked(array, monkeypatch
             assert (await search(demo, line)).matches == (nic,), line
         assert [match.node for match in (await search(demo, lun.device)).matches] == ["pve1", "pve2", "pve3"]
         assert "pve1 hba0 (fabric A): up" in await output(demo, f"status {path.ports[0].label.split()[1]}")
-        monkeypatch.setattr("pathfleet.cluster.lookup.search._LIMIT", 2)
+        monkeypatch.setattr("pathfleet.features.lookup.search._LIMIT", 2)
         answer = await search(demo, lun.device)
         assert (len(answer.matches), len(answer.unasked)) == (2, 1)
 

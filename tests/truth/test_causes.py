@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.capture.audit.audit import Audited
 from pathfleet.cluster.view import live
+from pathfleet.features.audit.audit import Audited
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import inflict, relieve

@@ -17,7 +17,6 @@ import msgspec
 import pytest
 
 from pathfleet.api.server import openapi
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cli import pathfleet
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.store import store_files
@@ -25,6 +24,7 @@ from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import windows
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.lab.use.workload import Workload
+from pathfleet.routes import OPERATIONS
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from tests.truth import timelapse

@@ -8,11 +8,12 @@ from types import SimpleNamespace
 import pytest
 
 from pathfleet import member
-from pathfleet.agent.history import day_tables
-from pathfleet.api.history.days import trends
-from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, Requests, day_of
-from pathfleet.core.history.days.trends import _of_ports
-from pathfleet.core.history.faults import Wanted
+from pathfleet.features.history.agent import day_tables
+from pathfleet.features.history.api.days import trends
+from pathfleet.features.history.core.days.rows import DAY_SECONDS, DayRow, Requests, day_of
+from pathfleet.features.history.core.days.trends import _of_ports
+from pathfleet.features.history.core.faults import Wanted
+from pathfleet.features.history.service import recorder_of
 from tests.cluster.holders import large_cluster
 from tests.lab.demos import furnished
 from tests.truth.admin import rehearse, site
@@ -129,7 +130,7 @@ async def test_a_holder_adds_the_share_of_a_node_without_the_view(services, tmp_
         day = day_of(time.time()) - 1
         for node, service in services.items():
             share = DayRow({node: DAY_SECONDS}, {"a": Requests(1, 2, 3, 4)})
-            await service.history.write(partial(day_tables.put, scope="own", day=day, row=share))
+            await recorder_of(service).write(partial(day_tables.put, scope="own", day=day, row=share))
         rows, silent = await services["real1"].days.days(range(day, day + 1))
         assert rows[day].requests == {"a": Requests(2, 4, 6, 8)}
         assert (len(silent), len(rows[day].nodes)) == (31, 33)

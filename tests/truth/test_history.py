@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.core.history.document import Entry, History
 from pathfleet.core.matrix.causes import CausesDocument
+from pathfleet.features.history.core.document import Entry, History
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import inflict, relieve

@@ -10,13 +10,13 @@ import pytest
 from pathfleet.cli.load import tables
 from pathfleet.cli.terminal import render
 from pathfleet.core.doctor.impacts import impacts, queue_of
-from pathfleet.core.load.document import LoadDiagnosis
 from pathfleet.core.maps.health import Facts, judge
 from pathfleet.core.maps.maps import Map
 from pathfleet.core.maps.nvme import Namespace
 from pathfleet.core.report import detail, nvme, users
 from pathfleet.core.report.users import MOUNT, User, Users
 from pathfleet.core.view.lun_status import lun_status
+from pathfleet.features.load.core.document import LoadDiagnosis
 from pathfleet.lab.fabric.faults import inflict
 from tests.truth import admin
 from tests.truth.site import FC, ISCSI, NVME, in_lab

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from tests.capture.hosts import audit_of, of_lab
+from tests.features.audit.hosts import audit_of, of_lab
 from tests.truth.admin import FC, ISCSI, NVME, rehearse, site
 
 

@@ -7,11 +7,11 @@ import time
 import msgspec
 import pytest
 
-from pathfleet.agent.history import continuation, faults
 from pathfleet.core.alerts.deliveries import of_message
-from pathfleet.core.history.changes import Copy
-from pathfleet.core.history.faults import Wanted
-from pathfleet.core.history.following import Episodes
+from pathfleet.features.history.agent import continuation, faults
+from pathfleet.features.history.core.changes import Copy
+from pathfleet.features.history.core.faults import Wanted
+from pathfleet.features.history.core.following import Episodes
 from pathfleet.lab.fabric.faults import inflict
 from pathfleet.library import read_node
 from tests.agent.outages import empty

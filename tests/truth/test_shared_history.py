@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet import member
-from pathfleet.agent.history.recorder import Recorder
 from pathfleet.errors import StoreUnavailable
+from pathfleet.features.history.agent.recorder import Recorder
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.api.site import delivered
 from tests.truth.admin import rehearse, site

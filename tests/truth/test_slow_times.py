@@ -6,7 +6,7 @@ import time
 import pytest
 
 from pathfleet.api.client.forward import Peers
-from pathfleet.core.load.slow_watch import LASTING_SECONDS, ROUND_SECONDS
+from pathfleet.features.load.core.slow_watch import LASTING_SECONDS, ROUND_SECONDS
 from tests.truth.admin import rehearse, site
 
 

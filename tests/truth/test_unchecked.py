@@ -6,10 +6,10 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.history.following import Episodes
 from pathfleet.core.report.users import GUEST, RESUMED, User, Users
 from pathfleet.core.view.guest_status import find_guests
 from pathfleet.core.view.guest_table import GuestFilter, guest_table
+from pathfleet.features.history.core.following import Episodes
 from pathfleet.lab.fabric.faults import inflict
 from tests.truth.sender import FAILS, QUEUES, Reader, now
 from tests.truth.site import FC, in_lab

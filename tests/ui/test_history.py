@@ -9,7 +9,6 @@ import time
 import pytest
 from playwright.async_api import Locator, Page, expect
 
-from pathfleet.agent.history import faults
 from pathfleet.cluster.alerts import deliveries
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.author import written_by
@@ -17,11 +16,13 @@ from pathfleet.cluster.doctor import actions
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.config import configuration
+from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.core.doctor.problems.short_ids import short_id_of
 from pathfleet.core.fabric import windows
-from pathfleet.core.history.actions import AdminAction
-from pathfleet.core.history.changes import Query
-from pathfleet.core.history.faults import Wanted
+from pathfleet.features.history.agent import faults
+from pathfleet.features.history.core.changes import Query
+from pathfleet.features.history.core.faults import Wanted
+from pathfleet.features.history.service import recorder_of
 from tests.agent import outages
 from tests.api.site import Site, site
 from tests.ui import scene
@@ -36,7 +37,7 @@ async def flapping(here: Site) -> Site:
     for number, active in enumerate((4, 2, 4, 2)):
         maps = scene.lost(scene.HEALTHY, 5, active) if active < 4 else scene.HEALTHY
         await scene.say(here.memory, "pve2", scene.Speech(maps))
-        while len((await here.service.history.find(Query(0, (LUN, "pve2"), each=True))).entries) < number + 1:
+        while len((await recorder_of(here.service).find(Query(0, (LUN, "pve2"), each=True))).entries) < number + 1:
             pass
     with written_by("ann", comment="less queueing"):
         edit = configuration.set_defaults("", {"no-path-retry": "5"})
@@ -84,7 +85,9 @@ async def test_the_morning_shows_what_broke_before_midnight_its_guests_and_who_w
 
 
 async def test_an_incident_has_its_luns_and_who_acknowledged_it(morning, page):
-    (port,) = (await morning.service.history.outages(Wanted(0, int(time.time()), any_of=("host-port:1",)))).outages
+    (port,) = (
+        await recorder_of(morning.service).outages(Wanted(0, int(time.time()), any_of=("host-port:1",)))
+    ).outages
     with written_by("ann"):
         await actions.add(morning.store, AdminAction(port.start + 5, "acknowledged", port.id, reason="<b>ticket 4711"))
     await signed_in(page, morning, "#/history")

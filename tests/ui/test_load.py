@@ -6,10 +6,10 @@ import time
 import pytest
 from playwright.async_api import expect
 
-from pathfleet.agent.load.recorder import NAME
-from pathfleet.agent.traffic.sample_file import write_file
-from pathfleet.core.load.flows import Flow, Io
-from pathfleet.core.load.rings import LoadRings, Point
+from pathfleet.features.load.agent.recorder import NAME
+from pathfleet.features.load.agent.sample_file import write_file
+from pathfleet.features.load.core.flows import Flow, Io
+from pathfleet.features.load.core.rings import LoadRings, Point
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import inflict
@@ -31,10 +31,10 @@ async def test_a_slow_guest_leads_to_its_lun_and_its_noisy_neighbor(page, tmp_pa
     demo = prepared(tmp_path, monkeypatch)
     for host in demo.san.nodes:
         write_file(tmp_path / host / NAME, past_of_luns(demo.san, host, int(time.time())).content())
-    monkeypatch.setattr("pathfleet.core.load.slow_watch.LASTING_SECONDS", 1)
-    monkeypatch.setattr("pathfleet.agent.load.slow_publisher.ROUND_SECONDS", 1)
-    monkeypatch.setattr("pathfleet.core.load.slow_watch.ROUND_SECONDS", 1)
-    monkeypatch.setattr("pathfleet.agent.history.slow_times._STEP_SECONDS", 1)
+    monkeypatch.setattr("pathfleet.features.load.core.slow_watch.LASTING_SECONDS", 1)
+    monkeypatch.setattr("pathfleet.features.load.agent.slow_publisher.ROUND_SECONDS", 1)
+    monkeypatch.setattr("pathfleet.features.load.core.slow_watch.ROUND_SECONDS", 1)
+    monkeypatch.setattr("pathfleet.features.history.agent.slow_times._STEP_SECONDS", 1)
     inflict(demo.san, "noisy", "vm1", "pve1")
     await page.set_viewport_size(LAPTOP)
     async with demo.running():

@@ -2,9 +2,9 @@
 
 from playwright.async_api import expect
 
-from tests.capture.hosts import DOWN, UP, archive, listing
-from tests.capture.reports import sos
 from tests.cli.commands import run
+from tests.features.audit.hosts import DOWN, UP, archive, listing
+from tests.features.audit.reports import sos
 from tests.ui.pages import accessible, picture
 
 MARKUP = "</script><!--<img/src=x>"

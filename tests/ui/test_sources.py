@@ -10,8 +10,8 @@ import msgspec
 import pytest
 
 from pathfleet.api.server import openapi
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.core.maps.health import WORST_FIRST
+from pathfleet.routes import OPERATIONS
 
 UI = Path(__file__).parents[2] / "ui"
 COMPONENTS = sorted((UI / "src").rglob("*.svelte"))

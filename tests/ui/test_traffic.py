@@ -5,10 +5,10 @@ import time
 
 from playwright.async_api import expect
 
-from pathfleet.agent.traffic.recorder import write_samples
-from pathfleet.core.load.traffic.rates import Rates
-from pathfleet.core.load.traffic.rings import Rings
 from pathfleet.core.report.notes import port_name
+from pathfleet.core.traffic.rates import Rates
+from pathfleet.features.load.agent.port_recorder import write_samples
+from pathfleet.features.load.core.port_rings import Rings
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import inflict
@@ -73,8 +73,8 @@ async def test_a_slow_port_shows_everywhere(page, tmp_path, monkeypatch):
 async def test_a_stall_marks_its_port_and_nodes_in_the_picture(page, tmp_path, monkeypatch):
     monkeypatch.setattr("pathfleet.agent.report.loop.FIRST_SAMPLES_SECONDS", ())
     monkeypatch.setattr("pathfleet.agent.report.loop.INTERVAL", 0.4)
-    monkeypatch.setattr("pathfleet.core.load.traffic.standstill.STALL_SECONDS", 0)
-    monkeypatch.setattr("pathfleet.core.load.traffic.standstill._MARGIN", 0)
+    monkeypatch.setattr("pathfleet.core.traffic.standstill.STALL_SECONDS", 0)
+    monkeypatch.setattr("pathfleet.core.traffic.standstill._MARGIN", 0)
     async with running(tmp_path) as demo:
         inflict(demo.san, "drop", "array1-ct0-p0")
         await page.goto(f"{demo.address('pve1')}/#/?once={demo.link.secret}")
@@ -86,7 +86,7 @@ async def test_a_stall_marks_its_port_and_nodes_in_the_picture(page, tmp_path, m
 async def test_charts_show_the_latency_of_an_hba_before_it_failed(page, tmp_path, monkeypatch):
     monkeypatch.setattr("pathfleet.agent.report.loop.FIRST_SAMPLES_SECONDS", ())
     monkeypatch.setattr("pathfleet.agent.report.loop.INTERVAL", 0.4)
-    monkeypatch.setattr("pathfleet.api.traffic.current._NODES_LIMIT", 1)
+    monkeypatch.setattr("pathfleet.features.load.api.ports._NODES_LIMIT", 1)
     demo = Demo.prepared(san_file.load(ALIASED), tmp_path)
     nexus = demo.san.fabric.through("pve2-hba0")[0]
     rings, now = Rings(), int(time.time())

@@ -10,7 +10,7 @@ import msgspec
 
 from pathfleet import cli, errors
 from pathfleet.api.server import openapi
-from pathfleet.api.server.server import OPERATIONS
+from pathfleet.routes import OPERATIONS
 from pathfleet.settings import Settings
 
 #: Marks what a caller must supply. Such a word may go, but no subject may gain one.

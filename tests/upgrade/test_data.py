@@ -6,8 +6,6 @@ from contextlib import closing
 
 import pytest
 
-from pathfleet.agent.history import faults
-from pathfleet.agent.history import tables as history_tables
 from pathfleet.agent.maps.baseline import Baseline
 from pathfleet.agent.maps.known_maps import KnownMaps
 from pathfleet.cli.config.apply import follower_of
@@ -16,10 +14,12 @@ from pathfleet.core.alerts import record, routes
 from pathfleet.core.config.rollout import applied, stages
 from pathfleet.core.doctor.problems.outputs import OUTDATED
 from pathfleet.core.fabric.observation import Memory
-from pathfleet.core.history.changes import Query
-from pathfleet.core.history.faults import Wanted
 from pathfleet.core.report import fabric, node
-from pathfleet.migrations import history as migration
+from pathfleet.features.history import migration
+from pathfleet.features.history.agent import faults
+from pathfleet.features.history.agent import tables as history_tables
+from pathfleet.features.history.core.changes import Query
+from pathfleet.features.history.core.faults import Wanted
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from pathfleet.store.sqlite.database import SQLiteFile

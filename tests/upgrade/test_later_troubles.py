@@ -7,15 +7,10 @@ import msgspec
 import pytest
 
 from pathfleet.agent.fabric import storage_ports
-from pathfleet.agent.history import gaps
-from pathfleet.agent.history.own_outages import OwnEpisodes
 from pathfleet.agent.maps import pathless
 from pathfleet.agent.traffic import kept_verdicts
-from pathfleet.capture.bundle.model import Stop
 from pathfleet.cluster.alerts.node_state import OwnState
 from pathfleet.core.facts.boot.facts import Login
-from pathfleet.core.history import own_outages
-from pathfleet.core.load.traffic.rings import Rings
 from pathfleet.core.matrix import published
 from pathfleet.core.report import failed_io, outages
 from pathfleet.core.report.detail import Detail
@@ -23,7 +18,12 @@ from pathfleet.core.report.examination import EMPTY, RETIRED
 from pathfleet.core.report.fabric import FabricReport, Initiator
 from pathfleet.core.report.users import FileSystem
 from pathfleet.executor.config import leftovers
-from pathfleet.migrations import history as migration
+from pathfleet.features.audit.bundle.model import Stop
+from pathfleet.features.history import migration
+from pathfleet.features.history.agent import gaps
+from pathfleet.features.history.agent.own_outages import OwnEpisodes
+from pathfleet.features.history.core import own_outages
+from pathfleet.features.load.core.port_rings import Rings
 from pathfleet.migrations import reports
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files

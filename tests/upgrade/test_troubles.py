@@ -10,22 +10,22 @@ import msgspec
 import pytest
 
 from pathfleet.agent.fabric import sessions
-from pathfleet.agent.history import faults
 from pathfleet.agent.io_errors import failed_io
 from pathfleet.agent.maps import known_maps, namespaces
-from pathfleet.capture.bundle import bundle
 from pathfleet.cluster.platform import ha
 from pathfleet.cluster.store.store_files import FORMS
 from pathfleet.core.doctor.lvm_scan import Scan
 from pathfleet.core.fabric.observation import Memory
-from pathfleet.core.history import packing
-from pathfleet.core.history.document import Outage
-from pathfleet.core.history.episodes import Episode
-from pathfleet.core.history.faults import Wanted
 from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
+from pathfleet.features.audit.bundle import bundle
+from pathfleet.features.history import migration
+from pathfleet.features.history.agent import faults
+from pathfleet.features.history.core import packing
+from pathfleet.features.history.core.document import Outage
+from pathfleet.features.history.core.episodes import Episode
+from pathfleet.features.history.core.faults import Wanted
 from pathfleet.lab.fabric import san_file
-from pathfleet.migrations import history as migration
 from pathfleet.migrations import reports
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files

@@ -9,21 +9,22 @@ import msgspec
 import pytest
 
 from pathfleet.agent.fabric import storage_ports
-from pathfleet.agent.history import day_tables, faults, slow_times, tables
 from pathfleet.agent.use import last_users
-from pathfleet.capture.bundle.model import Capture
 from pathfleet.cluster.store import copies
 from pathfleet.cluster.store.store_files import FORMS
 from pathfleet.core.alerts.record import Alert
+from pathfleet.core.doctor import actions
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.facts.node_facts import MapFacts
-from pathfleet.core.history import actions, packing
-from pathfleet.core.load.traffic import siblings
 from pathfleet.core.report import lun_contents
 from pathfleet.core.report import slow_times as slow_value
 from pathfleet.core.report.fabric import FabricReport, PhysicalPort
+from pathfleet.core.traffic import siblings
 from pathfleet.core.wire import losses, removals
-from pathfleet.migrations import history as migration
+from pathfleet.features.audit.bundle.model import Capture
+from pathfleet.features.history import migration
+from pathfleet.features.history.agent import day_tables, faults, slow_times, tables
+from pathfleet.features.history.core import packing
 from pathfleet.store import open_store
 from pathfleet.system.process.state_file import StateFile
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked

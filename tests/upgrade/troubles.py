@@ -8,18 +8,18 @@ from contextlib import closing
 
 import msgspec
 
-from pathfleet.agent.history import day_tables, gaps
 from pathfleet.agent.storage import plugin_disks
 from pathfleet.cluster.platform import ha
-from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, LunSize, Requests
-from pathfleet.core.load.rings import LoadRings
-from pathfleet.core.load.traffic.rings import Rings
 from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
 from pathfleet.core.report.plugin_disks import PluginDisk
 from pathfleet.core.storage import lun_file as storage_luns
 from pathfleet.core.storage import unfinished_work
 from pathfleet.core.wire import losses, wire
+from pathfleet.features.history.agent import day_tables, gaps
+from pathfleet.features.history.core.days.rows import DAY_SECONDS, DayRow, LunSize, Requests
+from pathfleet.features.load.core.port_rings import Rings
+from pathfleet.features.load.core.rings import LoadRings
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.process.state_file import StateFile

@@ -6,7 +6,6 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent.history import faults
 from pathfleet.agent.io_errors import watches
 from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.cli.doctor.problem_lines import io_errors
@@ -14,8 +13,6 @@ from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.accepting import plan
 from pathfleet.core.doctor.diagnosis import named, problems
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.history.faults import Wanted
-from pathfleet.core.history.following import Episodes
 from pathfleet.core.report import failed_io
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.users import GUEST, MOUNT, POOL, FileSystem, User, Users
@@ -23,6 +20,9 @@ from pathfleet.core.use.guests.located import Located
 from pathfleet.core.view.guest_table import _Failures
 from pathfleet.core.view.view import View
 from pathfleet.core.wire import wire
+from pathfleet.features.history.agent import faults
+from pathfleet.features.history.core.faults import Wanted
+from pathfleet.features.history.core.following import Episodes
 from tests.agent.outages import empty
 from tests.agent.readings import reading
 from tests.core.examined import column

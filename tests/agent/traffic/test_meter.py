@@ -14,8 +14,8 @@ from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.fabric.model import graph as graphs
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.model.naming import UNPLACED, Names
-from pathfleet.core.load.traffic.document import combined
 from pathfleet.core.report import fabric as report
+from pathfleet.core.traffic.document import combined
 from pathfleet.core.wire.wire import stamp
 from pathfleet.errors import CannotTell
 from pathfleet.lab.fabric import san_file

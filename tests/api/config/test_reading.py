@@ -12,11 +12,11 @@ import pytest
 
 from pathfleet.api.config import change as config_change
 from pathfleet.api.server.openapi import document
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config import configuration, properties
 from pathfleet.core.config.properties import Property
 from pathfleet.core.config.rollout import stages
+from pathfleet.routes import OPERATIONS
 from pathfleet.store import File
 from tests.api.site import Site, site
 from tests.fakes import Memory

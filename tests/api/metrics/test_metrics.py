@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -14,14 +15,15 @@ from pathfleet.core.alerts.document import RouteEntry
 from pathfleet.core.alerts.record import Alert
 from pathfleet.core.config.rollout.applied import Applied
 from pathfleet.core.fabric.answers.components import ArrayPort, FabricDocument, HostPort
-from pathfleet.core.load.totals import DiskTotal, LunTotal, Totals
-from pathfleet.core.load.traffic.rates import Stat
 from pathfleet.core.maps.health import Facts, KernelMap
 from pathfleet.core.maps.listing import Answer
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.matrix.matrix import AgedCell, Document, Lun, NodeRow, State
 from pathfleet.core.report.node import Versions
 from pathfleet.core.report.users import GuestDisk
+from pathfleet.core.traffic.rates import Stat
+from pathfleet.features.load.api import metrics as load_metrics
+from pathfleet.features.load.core.totals import DiskTotal, LunTotal, Totals
 from tests.api.site import LUN1, LUN2, Speech, answer, site
 from tests.core.alerts.made_up import made_up
 from tests.replies import group, map_, path
@@ -90,8 +92,9 @@ def scraped(
     loads: Totals | None = None,
 ) -> str:
     generate, _ = metrics._format("application/openmetrics-text")
+    more = partial(load_metrics.families, (), loads or Totals())
     return generate(
-        metrics.Scrape(found, cluster(document) if document else None, store_up=store_up, paths=paths, loads=loads)
+        metrics.Scrape(found, cluster(document) if document else None, store_up=store_up, paths=paths, more=more)
     ).decode()
 
 
@@ -185,6 +188,7 @@ def test_of_two_luns_with_one_name_the_worse_has_series(monkeypatch: pytest.Monk
 
 def test_the_number_of_series_is_limited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(metrics, "LIMITS", dict.fromkeys(metrics.LIMITS, 1))
+    monkeypatch.setattr(load_metrics, "LIMITS", dict.fromkeys(load_metrics.LIMITS, 1))
     found = samples(scraped())
     assert list(found["pathfleet_multipath_device_paths"]) == [(LUN2,)]
     omitted = found["pathfleet_series_omitted"]

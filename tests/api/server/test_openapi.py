@@ -11,8 +11,8 @@ from msgspec import Meta, Struct
 
 from pathfleet.api.server import openapi
 from pathfleet.api.server.operation import Call, operation
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.routes import OPERATIONS
 from tests.api.site import site
 
 

@@ -14,7 +14,6 @@ import pytest
 from pathfleet import local_maps
 from pathfleet.api.client import ask
 from pathfleet.api.client.client import SETTINGS_HEADER, Client, settings_mark
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.api.view import answers
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.view import live
@@ -26,6 +25,7 @@ from pathfleet.core.view.status import Status
 from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError, Unreachable
 from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.routes import OPERATIONS
 from pathfleet.settings import Settings
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.api.site import Speech, site

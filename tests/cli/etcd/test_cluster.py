@@ -9,15 +9,15 @@ import pytest
 import yaml
 
 from pathfleet.cluster.change.consent import Consent
-from pathfleet.cluster.etcd import join
-from pathfleet.cluster.etcd.node_setup import write_settings
 from pathfleet.errors import SettingsError
+from pathfleet.features.etcd_setup import join
+from pathfleet.features.etcd_setup.node_setup import write_settings
 from pathfleet.lab import MARKER
 from pathfleet.settings import load
 from pathfleet.store.etcd.messages import Nothing
 from tests.cli.commands import run_beside
 from tests.cli.shell import Shell, needs_etcd
-from tests.cluster.etcd_nodes import Node
+from tests.features.etcd_setup.nodes import Node
 
 pytestmark = pytest.mark.system
 

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from pathfleet.cli.history.faults import alerts_text, clock
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.history.document import Outage, Outages
+from pathfleet.features.history.core.document import Outage, Outages
 
 
 def test_an_incident_shows_its_first_notification_even_if_its_main_fault_came_later() -> None:

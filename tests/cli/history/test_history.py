@@ -16,9 +16,9 @@ from pathfleet.cli.history import history
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.author import written_by
 from pathfleet.core.config import configuration, record
-from pathfleet.core.history.faults import of_episode
-from pathfleet.core.history.incidents.summary import incidents_of
 from pathfleet.core.text import quantities
+from pathfleet.features.history.core.faults import of_episode
+from pathfleet.features.history.core.incidents.summary import incidents_of
 from tests.agent import outages
 from tests.api.site import LUN1, LUN2, Site, Speech, site
 from tests.cli.api import answering

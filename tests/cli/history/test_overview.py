@@ -5,13 +5,13 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.cli.terminal import render
-from pathfleet.core.history.actions import AdminAction
-from pathfleet.core.history.document import ACTION, Entry, Outages
-from pathfleet.core.history.incidents.summary import incidents_of
+from pathfleet.core.doctor.actions import AdminAction
+from pathfleet.features.history.core.document import ACTION, Entry, Outages
+from pathfleet.features.history.core.incidents.summary import incidents_of
 from tests.agent.outages import LUNS
 from tests.cli.api import answering
 from tests.cli.commands import run_beside
-from tests.core.history.incidents.faults import failed_io, fault
+from tests.features.history.core.incidents.faults import failed_io, fault
 
 FAULTS = (
     fault("old", 10, None, nodes=("pve1",), title="An old warning"),

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent.traffic.recorder import IoRecorder
 from pathfleet.cli.lab.lab import default_directory
+from pathfleet.features.load.agent.port_recorder import IoRecorder
 from tests.cli.commands import run, spawn
 from tests.lab.bench import SMALL
 from tests.lab.shapes import SHAPES

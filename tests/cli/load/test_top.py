@@ -6,10 +6,10 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.api.client.forward import Peers
-from pathfleet.api.load import operations
 from pathfleet.api.server import parameters
 from pathfleet.core.report import users
 from pathfleet.errors import BadRequest, CannotTell
+from pathfleet.features.load.api import operations
 from pathfleet.lab.fabric.faults import inflict
 from tests.cli.commands import run_beside
 from tests.lab.demos import furnished

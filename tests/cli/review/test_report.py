@@ -9,17 +9,18 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from pathfleet.agent.history import day_tables, faults, slow_times, tables
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.store.tokens import Role
-from pathfleet.core.history.days.rows import DayRow, LunSize, day_of
-from pathfleet.core.history.episodes import Episode
-from pathfleet.core.load.document import LoadDiagnosis
-from pathfleet.core.load.slow_times import SlowRecord, SlowTime
 from pathfleet.core.report import node, users
 from pathfleet.core.report.users import GUEST, User, Users
-from pathfleet.core.review.past_sections import percent
 from pathfleet.errors import StoreError
+from pathfleet.features.history.agent import day_tables, faults, slow_times, tables
+from pathfleet.features.history.core.days.rows import DayRow, LunSize, day_of
+from pathfleet.features.history.core.episodes import Episode
+from pathfleet.features.history.service import recorder_of
+from pathfleet.features.load.core.document import LoadDiagnosis
+from pathfleet.features.load.core.slow_times import SlowRecord, SlowTime
+from pathfleet.features.review.core.past_sections import percent
 from tests.agent import outages
 from tests.agent.outages import DAY
 from tests.api.site import Site, site
@@ -85,7 +86,7 @@ async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded:
                 db, f"array-port:{number}", title, start, start + number * 10, harm="no-path", guests=guests
             )
 
-    await recorded.service.history.write(write)
+    await recorder_of(recorded.service).write(write)
     monkeypatch.setattr(render, "terminal_width", lambda **_: 80)
     text = (await until(lambda: ask(recorded), lambda ran: "try again" not in ran.out)).out
     assert len(text.splitlines()) <= 2 * 25, text
@@ -124,7 +125,7 @@ async def test_a_removed_component_has_its_incidents(recorded: Site) -> None:
 
 
 async def report_after(here: Site, write, *arguments: str):
-    await here.service.history.write(write)
+    await recorder_of(here.service).write(write)
     return json.loads((await ask(here, *arguments, "-o", "json")).out)
 
 
@@ -185,7 +186,7 @@ async def test_an_unreadable_history_leaves_the_present_and_no_all_clear(recorde
     def fail(*_):
         raise StoreError("cannot read history.db: disk I/O error")
 
-    monkeypatch.setattr(type(recorded.service.history._file), "read", fail)
+    monkeypatch.setattr(type(recorder_of(recorded.service)._file), "read", fail)
     ran = await ask(recorded, "fabric:A")
     assert ran.code == 3
     assert "can fail" in ran.out

@@ -9,8 +9,8 @@ import click
 import pytest
 
 from pathfleet.errors import StoreUnavailable
-from tests.capture.hosts import DOWN, listing
 from tests.cli.commands import run
+from tests.features.audit.hosts import DOWN, listing
 
 PARSE = click.Command.parse_args
 

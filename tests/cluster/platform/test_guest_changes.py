@@ -15,9 +15,6 @@ from pathfleet.cluster.platform import guest_changes
 from pathfleet.cluster.storage import storage_changes
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.cluster.storage.retire import retire
-from pathfleet.cluster.storage.volume_allocation import resize
-from pathfleet.cluster.storage.volume_removal import free
-from pathfleet.cluster.storage.volumes import Volumes
 from pathfleet.core.config.node_setup import Setup
 from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.storage import storagecfg
@@ -25,6 +22,9 @@ from pathfleet.core.storage.tasks import MapUse, ZeroVolume
 from pathfleet.core.use.guests import configs
 from pathfleet.core.use.guests.references import ADDRESS, NAME, marks, serving_images
 from pathfleet.errors import CannotTell, Malformed, StoreUnavailable
+from pathfleet.features.volumes.allocation import resize
+from pathfleet.features.volumes.listing import Volumes
+from pathfleet.features.volumes.removal import free
 from pathfleet.store.pmxcfs.engine import PmxcfsStore
 from tests.cluster.guests import ISCSI, LVM, cluster
 from tests.cluster.hosts import GIB, WWID, Host, San, Told

@@ -14,8 +14,6 @@ from pathfleet.cluster.storage.guard import plan_for, who_may_use
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.cluster.storage.retire import retire
 from pathfleet.cluster.storage.retire_plan import remarks_of, scope_of
-from pathfleet.cluster.storage.volume_removal import free
-from pathfleet.cluster.storage.volumes import Volumes
 from pathfleet.cluster.store import locks
 from pathfleet.cluster.view import forgotten
 from pathfleet.core.report import users
@@ -28,6 +26,8 @@ from pathfleet.core.use.guests.usage import LastSeen, Target, Usage
 from pathfleet.core.use.states import Need
 from pathfleet.core.wire.wire import stamp
 from pathfleet.errors import CannotTell, Unreachable
+from pathfleet.features.volumes.listing import Volumes
+from pathfleet.features.volumes.removal import free
 from pathfleet.lab.fabric import san_file
 from pathfleet.store.pmxcfs.engine import PmxcfsStore
 from tests.cluster.guests import LVM, cluster

@@ -6,11 +6,11 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.storage import storage_changes
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.cluster.storage.retire import retire
-from pathfleet.cluster.storage.volume_allocation import Wanted, allocate, resize
-from pathfleet.cluster.storage.volume_removal import free
-from pathfleet.cluster.storage.volumes import Volumes
 from pathfleet.core.text.plan import PlanChanged
 from pathfleet.errors import Conflict
+from pathfleet.features.volumes.allocation import Wanted, allocate, resize
+from pathfleet.features.volumes.listing import Volumes
+from pathfleet.features.volumes.removal import free
 from pathfleet.store import File
 from tests.cluster.guests import LVM, cluster
 from tests.cluster.hosts import GIB, STORAGES, WWID, Host, San, Told, opened

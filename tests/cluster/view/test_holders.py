@@ -14,7 +14,6 @@ from pathfleet import member
 from pathfleet.agent.report import loop
 from pathfleet.api.client import relay
 from pathfleet.api.metrics import metrics
-from pathfleet.api.traffic import current
 from pathfleet.api.use import unused
 from pathfleet.cluster.alerts import node_sender, node_view, sender, store_failure
 from pathfleet.cluster.config import record as config_record
@@ -26,6 +25,7 @@ from pathfleet.core.alerts import ends, permits, record
 from pathfleet.core.config.rollout import applied
 from pathfleet.core.doctor import nodes_to_ask
 from pathfleet.core.report import node
+from pathfleet.features.load.api import ports as current
 from pathfleet.lab.fabric.faults import inflict
 from pathfleet.store import open_store
 from tests.cli.commands import run_beside

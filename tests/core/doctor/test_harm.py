@@ -16,12 +16,12 @@ from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.causes.actions import action_of
 from pathfleet.core.fabric.model.naming import Names
 from pathfleet.core.fabric.model.parts import KINDS
-from pathfleet.core.history.following import Episodes
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.published import Published
 from pathfleet.core.report import users as users_value
 from pathfleet.core.report.cause_users import AffectedUser, Blocked, UsedDisk
 from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, User, Users
+from pathfleet.features.history.core.following import Episodes
 from tests.cli.documents import broken_switch, cell
 
 

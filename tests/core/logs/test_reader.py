@@ -5,11 +5,11 @@ import re
 
 import pytest
 
-from pathfleet.core.logs.digest import digest
 from pathfleet.core.logs.hints import KINDS_AND_HINTS, kind_or_hint
 from pathfleet.core.logs.journal import entry_of
 from pathfleet.core.logs.reader import Message, event_of, quoted_error
 from pathfleet.core.report.log_events import Event
+from pathfleet.features.audit.logs.digest import digest
 
 SD = "sd 2:0:0:1: [sdb] tag#7 "
 NVME = "nvme1c3n1: I/O Cmd(0x2) @ LBA 8, 8 blocks, I/O Error "

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.core.logs.digest import digest
 from pathfleet.core.logs.journal import entry_of
 from pathfleet.core.logs.tally import Tally
+from pathfleet.features.audit.logs.digest import digest
 from tests.journals import JOURNALS, recorded
 
 

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.lab.demo import panel
 from pathfleet.lab.demo.control import Control
 from pathfleet.lab.fabric.faults import FAULTS
 from pathfleet.lab.fabric.topology import Applied
+from pathfleet.routes import OPERATIONS
 from tests.api.site import Site, site
 from tests.lab.bench import Bench
 

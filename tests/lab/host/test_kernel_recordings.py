@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture.audit.audit import Audited
-from pathfleet.capture.sources.streams import Stream
+from pathfleet.features.audit.audit import Audited
+from pathfleet.features.audit.sources.streams import Stream
 from pathfleet.lab.fabric import faults as lab
 from pathfleet.lab.fabric.san import San
-from tests.capture.streams import of_stream
+from tests.features.audit.streams import of_stream
 from tests.truth.captured import captures_of
 from tests.vm.san.recordings import CASES, moments, recorded
 from tests.vm.san.sans import HOST, described

@@ -5,9 +5,9 @@ import time
 
 import pytest
 
-from pathfleet.agent.traffic.recorder import IoRecorder
 from pathfleet.cli.terminal import render
 from pathfleet.core.maps.listing import MapRow
+from pathfleet.features.load.agent.port_recorder import IoRecorder
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.fabric import Fabric

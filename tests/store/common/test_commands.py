@@ -22,8 +22,8 @@ from pathfleet.core.alerts import deliveries, routes
 from pathfleet.core.alerts import record as alerts
 from pathfleet.core.config import configuration, record, renames
 from pathfleet.core.config.rollout import stages
+from pathfleet.core.doctor import actions
 from pathfleet.core.fabric import windows
-from pathfleet.core.history import actions
 from pathfleet.core.report import node, notes
 from pathfleet.core.storage import storagecfg, unfinished_work
 from pathfleet.core.use.guests import last_known

@@ -29,7 +29,7 @@ SHARED = {"multipath.cfg", "multipath-overrides.conf", "storage.cfg"}
 #: These write a file that their caller or a list names. The check removes its own.
 WRITING_ANY_FILE = {
     "cluster.config.config_files",
-    "cluster.etcd.node_setup",
+    "features.etcd_setup.node_setup",
     "cluster.store.check",
     "cluster.store.erasure",
     "cluster.store.repair",

@@ -8,6 +8,7 @@ import pytest
 
 from pathfleet.cluster.store import check
 from pathfleet.errors import StoreUnavailable
+from pathfleet.features.etcd_setup.checks import ETCD_CHECKS
 from pathfleet.store import Change, open_store
 from tests.patience import until
 from tests.store.etcd_servers import EtcdServers
@@ -147,7 +148,7 @@ async def test_files_that_cannot_be_used_yet_do_not_replace_those_that_work(site
 async def test_the_check_warns_of_a_certificate_that_expires_soon(site):
     for days, said in ((22, []), (5, [f"{site.directory}/us.pem expires in 5 days"])):
         site.issue("us", end=days * DAY + 3600)
-        steps = await check.check(open_store(site.url))
+        steps = await check.check(open_store(site.url), ETCD_CHECKS)
         assert [each.says.partition(";")[0] for each in steps if each.outcome == "warning"] == said
 
 

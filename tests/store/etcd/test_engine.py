@@ -24,6 +24,7 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import report
 from pathfleet.core.wire import wire
 from pathfleet.errors import Conflict, LockBusy, SettingsError, StoreError, StoreUnavailable
+from pathfleet.features.etcd_setup.checks import ETCD_CHECKS
 from pathfleet.store import VALUE_LIMIT, Change, File, open_store
 from pathfleet.store.common.extras import Seat
 from pathfleet.store.common.stalls import Stalls
@@ -928,11 +929,11 @@ async def test_the_check_warns_until_etcd_compacts(one, prefix, monkeypatch):
         for _ in range(6):
             await a.put("pathfleet", b"x")
         await a.alive()
-        last = (await check.check(store(one, prefix, None)))[-1]
+        last = (await check.check(store(one, prefix, None), ETCD_CHECKS))[-1]
         assert (last.outcome, "keeps 5 old versions" in last.says) == ("warning", True)
         assert one.ask(0, "kv/compaction", {"revision": await a.swap("f", b"", None)}, seconds=30)
         await a.put("pathfleet", b"x")
-        assert {step.outcome for step in await check.check(store(one, prefix, None))} == {"ok"}
+        assert {step.outcome for step in await check.check(store(one, prefix, None), ETCD_CHECKS)} == {"ok"}
 
 
 @pytest.mark.parametrize(("most", "seen"), [(3, []), (2, ["etcd has 3 voting members"])])

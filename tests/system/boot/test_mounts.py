@@ -14,8 +14,8 @@ from pathfleet.core.fabric.state.boot_forecast import forecast
 from pathfleet.core.facts.boot.outlook import Fault, NextBoot
 from pathfleet.core.facts.node_facts import Lvm
 from pathfleet.system.facts import examine_lvm
-from tests.capture.hosts import captured, scripted
 from tests.core.examined import advice
+from tests.features.audit.hosts import captured, scripted
 from tests.system.boot_host import SECRET, WWID, A, B, Host
 from tests.system.lvm_runner import LVM, FakeRunner
 

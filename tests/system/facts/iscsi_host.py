@@ -10,7 +10,7 @@ from pathfleet.system.facts import failover_files
 from pathfleet.system.facts.facts import Outputs, facts_of
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.process.addresses import Interface
-from tests.capture.hosts import scripted
+from tests.features.audit.hosts import scripted
 
 WWIDS = [f"3600a0980aaaa{lun:020x}" for lun in range(3)]
 APART = {"eth1": "10.0.1.9/24", "eth2": "10.0.2.9/24"}

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.features.etcd_setup.etcd_service import environment_file
 from pathfleet.store import open_store
 from pathfleet.store.sqlite import database
 from pathfleet.system.facts.packages import install_hint
-from pathfleet.system.services.etcd_service import environment_file
 
 
 @pytest.mark.parametrize(

@@ -9,15 +9,15 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.capture.audit.audit import Audited
-from pathfleet.capture.bundle.anonymize import Anonymizer
 from pathfleet.core.doctor import local
 from pathfleet.core.doctor.rules import failover as rules
 from pathfleet.core.facts.node_facts import Lvm, LvmDevice
 from pathfleet.core.report import examination
-from tests.capture.hosts import captured
-from tests.capture.nvme_files import controllers, to
+from pathfleet.features.audit.audit import Audited
+from pathfleet.features.audit.bundle.anonymize import Anonymizer
 from tests.core.examined import column, found, healthy
+from tests.features.audit.hosts import captured
+from tests.features.audit.nvme_files import controllers, to
 from tests.system.facts.iscsi_host import APART, WWIDS, Host
 
 CODES = (

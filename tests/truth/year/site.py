@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.load import slow_watch
+from pathfleet.features.load.core import slow_watch
 from pathfleet.lab.demo import demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.host.traffic import LabCounters

@@ -4,10 +4,10 @@ import sys
 import time
 from pathlib import Path
 
-from pathfleet.agent.load.recorder import NAME
-from pathfleet.agent.traffic.sample_file import read_file, write_file
-from pathfleet.core.load.rings import LoadRings
-from pathfleet.core.load.traffic.history import SCALES
+from pathfleet.features.load.agent.recorder import NAME
+from pathfleet.features.load.agent.sample_file import read_file, write_file
+from pathfleet.features.load.core.port_history import SCALES
+from pathfleet.features.load.core.rings import LoadRings
 
 FILE = Path("/var/lib/pathfleet", NAME)
 

@@ -6,10 +6,10 @@ from collections import Counter
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture.outputs import recognition
-from pathfleet.capture.sources import ssh
 from pathfleet.core.facts.disks import Disks
 from pathfleet.core.facts.node_facts import ConfFile
+from pathfleet.features.audit.outputs import recognition
+from pathfleet.features.audit.sources import ssh
 from tests.vm import image, installation, machine
 
 SETS, CONFIGURATIONS = 10, 30

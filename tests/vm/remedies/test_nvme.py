@@ -1,6 +1,6 @@
 """The remedies for NVMe/TCP."""
 
-from pathfleet.capture.sources import ssh
+from pathfleet.features.audit.sources import ssh
 from tests.vm.guest.nvmet import ROOT
 from tests.vm.guest.refusing import NQN
 from tests.vm.guest.target import PORTALS

@@ -14,7 +14,7 @@ from pathlib import Path
 from tests.vm.san import real, transports
 from tests.vm.san.recordings import CASES, DIRECTORY, moments, recorded
 
-_SCRIPT = resources.files("pathfleet.capture").joinpath("script.sh").read_bytes()
+_SCRIPT = resources.files("pathfleet.features.audit").joinpath("script.sh").read_bytes()
 
 
 def record(san: real.RealSan, transport: str, cases: tuple[str, ...]) -> None:

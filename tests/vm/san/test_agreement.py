@@ -5,8 +5,8 @@ import re
 
 import pytest
 
-from pathfleet.capture.sources import ssh
-from tests.capture.hosts import audit_of
+from pathfleet.features.audit.sources import ssh
+from tests.features.audit.hosts import audit_of
 from tests.patience import block_until
 from tests.vm.san.sans import fault
 from tests.vm.verdicts.node import SECONDS

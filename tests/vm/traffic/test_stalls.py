@@ -2,7 +2,7 @@
 
 from contextlib import contextmanager
 
-from pathfleet.core.load.traffic.standstill import has_only_queued
+from pathfleet.core.traffic.standstill import has_only_queued
 from tests.vm.traffic.node import DISK, ISCSI, NVME, WWID
 from tests.vm.verdicts.node import OWN
 

@@ -14,7 +14,7 @@
   import PrintedMatrix from "./PrintedMatrix.svelte";
   import TextTable from "./TextTable.svelte";
 
-  /** What capture/audit/audit.py adds to the status. */
+  /** What features/audit/audit.py adds to the status. */
   interface Audit {
     result: keyof typeof SIGNS;
     captures: { node: string; kind: string; time: number | null }[];

@@ -28,7 +28,6 @@ from pathfleet.agent.traffic.kept_verdicts import ImpairedFile
 from pathfleet.agent.traffic.meter import Traffic
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Portals
-from pathfleet.core.load.traffic.rates import IDLE, Rates
 from pathfleet.core.maps import arrays
 from pathfleet.core.maps.deadlines import deadlines
 from pathfleet.core.maps.health import Verdict, judge_all
@@ -41,6 +40,7 @@ from pathfleet.core.report.fabric import Initiator, Pair, portal_of
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.traffic.rates import IDLE, Rates
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, SettingsError
 from pathfleet.system.fabric.nvme import Namespaces
 from pathfleet.system.maps import devicemapper

@@ -24,13 +24,13 @@ from pathfleet.agent.maps.collector import Collector, Snapshot
 from pathfleet.agent.maps.on_demand import OnDemand
 from pathfleet.agent.report.publish import Publisher
 from pathfleet.agent.use.publisher import Reader, publish_last_users, read_last_users
-from pathfleet.core.load.traffic.document import INTERVAL
 from pathfleet.core.maps.health import rank
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.report.users import Users
+from pathfleet.core.traffic.document import INTERVAL
 from pathfleet.errors import CannotTell, NotRunning, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.store.common.extras import extras

@@ -13,10 +13,6 @@ from pathfleet.agent.traffic.path_samples import PathSamples, SampledLun, Sample
 from pathfleet.agent.traffic.standstill import StallEvidence, Standstill
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Unmapped
-from pathfleet.core.load.traffic import link_errors, siblings
-from pathfleet.core.load.traffic.document import INTERVAL, POINTS, ConnectionIo, LunIo, NodeIo, Pace, PathIo, Series
-from pathfleet.core.load.traffic.link_errors import Errors
-from pathfleet.core.load.traffic.rates import NOTHING, Rates, Stat, added, together
 from pathfleet.core.maps import timers
 from pathfleet.core.maps.health import usable
 from pathfleet.core.maps.maps import Map
@@ -24,6 +20,10 @@ from pathfleet.core.maps.ports import Port
 from pathfleet.core.maps.timers import Timers
 from pathfleet.core.report.fabric import Initiator, Pair, portal_of
 from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.traffic import link_errors, siblings
+from pathfleet.core.traffic.document import INTERVAL, POINTS, ConnectionIo, LunIo, NodeIo, Pace, PathIo, Series
+from pathfleet.core.traffic.link_errors import Errors
+from pathfleet.core.traffic.rates import NOTHING, Rates, Stat, added, together
 from pathfleet.errors import CannotTell
 
 #: Timers, speeds and error counters are read in every third sample. Some drivers query the adapter for each counter.

@@ -10,13 +10,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.load.traffic.rates import IDLE, NOTHING, Rates, Stat, growth, rates
-from pathfleet.core.load.traffic.siblings import Siblings
 from pathfleet.core.maps.health import Verdict, initiator_of, target_of, usable
 from pathfleet.core.maps.maps import Map, Path
 from pathfleet.core.maps.nvme import Namespace
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.report.fabric import Pair, portal_of
+from pathfleet.core.traffic.rates import IDLE, NOTHING, Rates, Stat, growth, rates
+from pathfleet.core.traffic.siblings import Siblings
 
 #: The number of paths of quiet LUNs in one sample.
 QUIET_PATHS: Final = 400

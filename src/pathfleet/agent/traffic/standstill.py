@@ -13,12 +13,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent.traffic.path_samples import PathSamples, SampledLun, SampledPath
-from pathfleet.core.load.traffic import standstill
-from pathfleet.core.load.traffic.hang import Hang, Holder
-from pathfleet.core.load.traffic.standstill import Commands, Wait
 from pathfleet.core.maps.health import usable
 from pathfleet.core.maps.nvme import Namespace
 from pathfleet.core.report.fabric import STALL_SECONDS, Pair
+from pathfleet.core.traffic import standstill
+from pathfleet.core.traffic.hang import Hang, Holder
+from pathfleet.core.traffic.standstill import Commands, Wait
 
 #: The disks of each connection whose commands are counted.
 _WITNESSES: Final = 3

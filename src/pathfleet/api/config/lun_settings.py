@@ -9,11 +9,11 @@ from msgspec import Struct
 
 from pathfleet.api.client.tasks import Executors
 from pathfleet.api.server.operation import Call, operation
-from pathfleet.api.traffic.current import polling_interval_in
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config.language.effective import polling_interval_in
 from pathfleet.core.config.lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
 from pathfleet.core.config.node_setup import Seen
 from pathfleet.core.maps.nvme import is_namespace

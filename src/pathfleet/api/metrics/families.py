@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from typing import Final
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Final, Protocol, TypeVar
 
 from msgspec import Struct
 from prometheus_client.metrics_core import GaugeMetricFamily, InfoMetricFamily, Metric
@@ -13,6 +13,19 @@ LABEL_LIMIT: Final = 200
 
 #: The labels of a sample and its value. None has no sample.
 Sample = tuple[Sequence[str], float | None]
+
+_Row = TypeVar("_Row")
+
+
+class KeepRows(Protocol):
+    """Returns the rows of a kind that get series: up to `limit`, and none that repeats a name."""
+
+    def __call__(self, kind: str, rows: Sequence[_Row], name: Callable[[_Row], str], limit: int) -> list[_Row]:
+        """Count the others as omitted."""
+
+
+#: Yields further families of a scrape, with only the rows that it may keep.
+MoreMetrics = Callable[[KeepRows], Iterable[Metric]]
 
 
 class Series(Struct, frozen=True):

@@ -23,9 +23,7 @@ from prometheus_client.registry import Collector
 from starlette.responses import Response
 
 from pathfleet.__about__ import __version__
-from pathfleet.api.metrics import io
-from pathfleet.api.metrics.families import Families, gauge, info, label, one_of
-from pathfleet.api.metrics.io import PortTotals
+from pathfleet.api.metrics.families import Families, MoreMetrics, gauge, info, label, one_of
 from pathfleet.api.server.openapi import PREFIX
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.matrix import ready
@@ -39,7 +37,6 @@ from pathfleet.core.doctor.problems.examined import Examined
 from pathfleet.core.doctor.rules.guests import CODE_OF_STATE, stuck_in
 from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.core.fabric.model.ids import PartId
-from pathfleet.core.load.totals import Totals
 from pathfleet.core.maps.health import Flag, Health
 from pathfleet.core.maps.listing import Answer, MapRow, PathRow
 from pathfleet.core.maps.maps import Daemon
@@ -60,9 +57,6 @@ LIMITS: Final = {
     "alert": 200,
     "alert-reported": 200,
     "port": 2000,
-    "port-io": 256,
-    "lun-io": 2000,
-    "disk-io": 2000,
 }
 #: Prometheus gives up after 10 s. A node that is cut off must not lose its own alerts by waiting for the holders.
 #: It is still long enough to find that one of them accepts no connection.
@@ -108,9 +102,8 @@ async def metrics(call: Call, query: MetricsQuery) -> Response:
         store_up=(live.ready or rests) and live.outage is None,
         paths=query.paths,
         relayed=relayed,
-        ports=io.port_totals(call.service.traffic) if call.service.traffic else (),
         own_alerts=own.conditions() if own else (),
-        loads=await asyncio.to_thread(call.service.loads.totals) if call.service.loads else None,
+        more=await call.service.read_metrics() if call.service.read_metrics else None,
     )
     generate, media = _format(call.request.headers.get("accept", ""))
     # in a thread, because thousands of series take a second
@@ -172,15 +165,13 @@ class Scrape(Collector):
         *,
         store_up: bool,
         paths: bool = False,
-        ports: Sequence[PortTotals] = (),
         relayed: Families | None = None,
         own_alerts: Sequence[Condition] = (),
-        loads: Totals | None = None,
+        more: MoreMetrics | None = None,
     ) -> None:
-        self._loads = loads or Totals()
+        self._more = more
         self._own_alerts = own_alerts
         self._relayed = relayed
-        self._ports = ports
         self._answer = answer
         self._cluster = cluster
         self._store_up = store_up
@@ -242,13 +233,8 @@ class Scrape(Collector):
         yield gauge("pathfleet_multipathd_state", "1 for the state of multipathd on this node.", ("state",), states)
         maps = self._kept("map", self._answer.maps, lambda row: row.wwid)
         yield from _of_maps(maps)
-        if self._ports:
-            yield from io.of_ports(self._kept("port-io", self._ports, lambda of: f"{of.side} {of.name}"))
-        if self._loads.luns:
-            yield from io.of_luns(self._kept("lun-io", self._loads.luns, lambda lun: lun.wwid))
-        if self._loads.disks:
-            disks = self._kept("disk-io", self._loads.disks, lambda of: f"{of.disk.guest} {of.disk.name}")
-            yield from io.of_disks(disks)
+        if self._more:
+            yield from self._more(self._keep_rows)
         if self._paths:
             paths = [(row.wwid, path) for row in maps for path in _paths_of(row)]
             kept = self._kept("path", paths, lambda of: f"{of[0]} {of[1].path}")
@@ -362,10 +348,13 @@ class Scrape(Collector):
         )
 
     def _kept(self, kind: str, rows: Sequence[T], name: Callable[[T], str]) -> list[T]:
+        return self._keep_rows(kind, rows, name, LIMITS[kind])
+
+    def _keep_rows(self, kind: str, rows: Sequence[T], name: Callable[[T], str], limit: int) -> list[T]:
         """Return the rows that have series: the first ones up to the limit, without those that repeat a name."""
         kept: dict[str, T] = {}
         for row in rows:
-            if len(kept) < LIMITS[kind]:
+            if len(kept) < limit:
                 kept.setdefault(label(name(row)), row)
         self._omitted[kind] = len(rows) - len(kept)
         return list(kept.values())

@@ -20,8 +20,8 @@ PREFIX: Final = "/api2/json"
 _PUBLIC_NAMES = {
     "pathfleet.api.config.reading.Entry": "pathfleet.api.config.Entry",
     "pathfleet.core.facts.node_facts.Holder": "pathfleet.core.facts.Holder",
-    "pathfleet.core.history.document.Change": "pathfleet.core.history.Change",
-    "pathfleet.core.history.document.Entry": "pathfleet.core.history.Entry",
+    "pathfleet.features.history.core.document.Change": "pathfleet.core.history.Change",
+    "pathfleet.features.history.core.document.Entry": "pathfleet.core.history.Entry",
 }
 _REF: Final = "#/components/schemas/{name}"
 _FAILURE: Final = {"$ref": _REF.format(name=Failure.__name__)}

@@ -11,39 +11,19 @@ import logging
 import os
 import ssl
 from collections.abc import Iterable
-from functools import cache
 from pathlib import Path
 from typing import Final
 
 import msgspec
-from starlette.responses import Response
 
 from pathfleet import web
-from pathfleet.api.alerts import operations as alerts
-from pathfleet.api.client import tasks
 from pathfleet.api.client.client import settings_mark
-from pathfleet.api.config import reading
-from pathfleet.api.doctor import findings
-from pathfleet.api.fabric import maintenance, san
-from pathfleet.api.history import days
-from pathfleet.api.history import operations as history
-from pathfleet.api.load import operations as load
-from pathfleet.api.load import slow_times
-from pathfleet.api.lookup import operations as lookup
-from pathfleet.api.metrics import metrics
-from pathfleet.api.review import operations as review
-from pathfleet.api.server import openapi, sign_in
 from pathfleet.api.server.application import application
-from pathfleet.api.server.envelope import JSONResponse
 from pathfleet.api.server.listener import network_socket, serving
-from pathfleet.api.server.operation import Call, Operation, operation
+from pathfleet.api.server.operation import Operation
 from pathfleet.api.server.service import Service
 from pathfleet.api.server.web_ui import Page
-from pathfleet.api.storage import luns, storages, volumes
-from pathfleet.api.traffic import current
-from pathfleet.api.use import unused
-from pathfleet.api.view import answers, events, expected_luns, matrix, nodes
-from pathfleet.cluster.store.tokens import Role, digest, secret_for
+from pathfleet.cluster.store.tokens import digest, secret_for
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.errors import SettingsError
 from pathfleet.settings import Endpoint, Settings
@@ -61,53 +41,10 @@ RELOAD_SECONDS: Final = 30.0
 PREPARE_SECONDS: Final = 10.0
 
 
-@operation("GET", "/openapi.json", needs=Role.AUDITOR, summary="This document", tag="api", local=True)
-async def document(_: Call) -> Response:
-    """Return the OpenAPI document, without the usual `data` around it."""
-    return JSONResponse(_document())
-
-
-@cache
-def _document() -> bytes:
-    return msgspec.json.encode(openapi.document(OPERATIONS))
-
-
-#: All operations of an agent.
-OPERATIONS: tuple[Operation, ...] = (
-    *alerts.OPERATIONS,
-    *unused.OPERATIONS,
-    *answers.OPERATIONS,
-    *matrix.OPERATIONS,
-    *reading.OPERATIONS,
-    *findings.OPERATIONS,
-    *events.OPERATIONS,
-    *expected_luns.OPERATIONS,
-    *san.OPERATIONS,
-    *maintenance.OPERATIONS,
-    *history.OPERATIONS,
-    *days.OPERATIONS,
-    *review.OPERATIONS,
-    *luns.OPERATIONS,
-    *nodes.OPERATIONS,
-    *sign_in.OPERATIONS,
-    *storages.OPERATIONS,
-    *volumes.OPERATIONS,
-    *tasks.OPERATIONS,
-    *current.OPERATIONS,
-    *load.OPERATIONS,
-    *slow_times.OPERATIONS,
-    *lookup.OPERATIONS,
-    *metrics.OPERATIONS,
-    document,
-)
-
-
 class Server:
     """The API server of one node. The secrets for requests to other nodes derive from `secret`."""
 
-    def __init__(
-        self, settings: Settings, service: Service, secret: str, operations: Iterable[Operation] = OPERATIONS
-    ) -> None:
+    def __init__(self, settings: Settings, service: Service, secret: str, operations: Iterable[Operation]) -> None:
         self._settings = settings
         self._secret = secret
         self._live = service.live

@@ -6,10 +6,11 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Protocol
+from typing import Protocol, TypeVar
 
 from pathfleet.api.client.forward import Peers
 from pathfleet.api.client.relay import Relay
+from pathfleet.api.metrics.families import MoreMetrics
 from pathfleet.api.server.auth import Authenticator
 from pathfleet.api.server.session import Sessions
 from pathfleet.api.server.tickets import Tickets
@@ -20,31 +21,20 @@ from pathfleet.cluster.view.live import Live
 from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.fabric.answers.messages import NodePorts
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
-from pathfleet.core.history.availability import Selection
-from pathfleet.core.history.changes import Copy, Query
-from pathfleet.core.history.components import RecordedNames
-from pathfleet.core.history.days.rows import DayIndex, DayRow, Scope
-from pathfleet.core.history.document import Availability, History, Outages
-from pathfleet.core.history.faults import Wanted
-from pathfleet.core.history.last_labels import LastLabels
-from pathfleet.core.load.history import NodeLoadHistory
-from pathfleet.core.load.node_load import NodeLoad
-from pathfleet.core.load.rings import SeriesKey
-from pathfleet.core.load.slow_times import SlowRecord
-from pathfleet.core.load.totals import Totals
-from pathfleet.core.load.traffic.document import LunIo, NodeIo
-from pathfleet.core.load.traffic.history import NodeIoHistory, Span
-from pathfleet.core.load.traffic.link_errors import Errors
-from pathfleet.core.load.traffic.rates import Stat
-from pathfleet.core.lookup.answer import NodeDevice
 from pathfleet.core.maps.listing import Answer
 from pathfleet.core.report.fabric import Pair
 from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.traffic.document import LunIo, NodeIo
+from pathfleet.core.traffic.link_errors import Errors
+from pathfleet.core.traffic.rates import Stat
 from pathfleet.core.view.status import Status
+from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 from pathfleet.store.common.pveproxy import ProxyStore
 from pathfleet.system.services.executor import Executor
+
+_T = TypeVar("_T")
 
 
 class Expected(Protocol):
@@ -60,47 +50,6 @@ class Expected(Protocol):
         """Stop reporting the target ports of a retired array, until it returns."""
 
 
-class Records(Protocol):
-    """The recorded changes of the cluster."""
-
-    async def find(self, query: Query) -> History:
-        """Return changes, the newest first. Raises StoreError."""
-
-    async def outages(self, wanted: Wanted) -> Outages:
-        """Return outages, the newest first. Raises StoreError."""
-
-    async def availability(self, selection: Selection) -> Availability:
-        """Return the availability of guests and LUNs. Raises StoreError."""
-
-    async def slow_times(self, since: int, until: int, is_wanted: Callable[[str], bool]) -> SlowRecord:
-        """Return the slow times of some guests and LUNs in a range. Raises StoreError."""
-
-    async def names(self) -> RecordedNames:
-        """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
-
-    async def labels(self) -> LastLabels:
-        """Return the last labels, also of what is gone. Raises StoreError."""
-
-    async def luns_of(self, causes: Sequence[str], since: int, until: int) -> set[str]:
-        """Return the LUNs that some causes had in a range. Raises StoreError."""
-
-    async def copy(self, after: int) -> Copy:
-        """Return the first changes after a time, for another node. Raises StoreError."""
-
-
-class Days(Protocol):
-    """The daily figures of LUNs and ports. Methods raise StoreError."""
-
-    async def days(self, days: range) -> tuple[dict[int, DayRow], Mapping[str, str]]:
-        """Return the rows of the cluster for those of these days that are over, and by node why some may lack."""
-
-    async def index(self) -> DayIndex:
-        """Return the days that this node has."""
-
-    async def row(self, scope: Scope, day: int) -> DayRow:
-        """Return the row of a day, or an empty one."""
-
-
 class Sampled(Protocol):
     """The I/O of this node: `totals` by connection, and `errors` by port."""
 
@@ -112,19 +61,6 @@ class Sampled(Protocol):
 
     def luns(self, node: str, polling_interval: int | None, only: str | None = None) -> tuple[LunIo, ...]:
         """Return the I/O and the stalls of all LUNs, or `only` of that with this WWID."""
-
-
-class Loads(Protocol):
-    """The I/O of this node's guests and LUNs. All methods block."""
-
-    def load(self) -> NodeLoad:
-        """Return the last figures. Raises CannotTell."""
-
-    def history(self, key: SeriesKey, span: Span) -> NodeLoadHistory:
-        """Return the last hour or day of a guest or LUN."""
-
-    def totals(self) -> Totals:
-        """Return all I/O since the agent started."""
 
 
 @dataclass(frozen=True)
@@ -149,7 +85,6 @@ class Service:
     disks: Callable[..., Awaitable[tuple[Disk, ...]]]
     expected: Expected
     alerts: ClusterSender
-    history: Records
     sessions: Sessions = field(default_factory=Sessions)
     under_way: dict[str, asyncio.Task[object]] = field(default_factory=dict)
     traffic: Sampled | None = None
@@ -158,11 +93,18 @@ class Service:
     settings: Settings | None = None
     examine_without_lvm: Callable[[], Awaitable[NodeFacts]] | None = None
     own_alerts: OwnAlerts | None = None
-    io_history: Callable[[Span], NodeIoHistory] | None = None
     read_ports: Callable[[], Awaitable[NodePorts]] | None = None
-    devices: Callable[[str], Awaitable[list[NodeDevice]]] | None = None
-    loads: Loads | None = None
-    days: Days | None = None
+    #: The objects that the routes of optional jobs work with, each of a class of its own.
+    features: Sequence[object] = ()
+    #: Returns the further metrics of this node that optional jobs have.
+    read_metrics: Callable[[], Awaitable[MoreMetrics]] | None = None
+
+    def feature(self, kind: type[_T]) -> _T:
+        """Return the object of an optional job. Raises CannotTell if this agent runs without it."""
+        for feature in self.features:
+            if isinstance(feature, kind):
+                return feature
+        raise CannotTell(f"the agent of node {self.node} runs without {kind.__name__}")
 
     def authenticator(self) -> Authenticator:
         """Return a new authenticator for the clients of this node."""

@@ -25,9 +25,9 @@ from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric.answers.messages import Summary
 from pathfleet.core.fabric.impact_text import WordedImpact, worded
 from pathfleet.core.fabric.maintenance.window_status import STEADY_SECONDS, WindowProgress
-from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.listing import Answer
 from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.traffic.path_names import named_map
 from pathfleet.core.view.known_node import NodeKnown, NodeReadiness
 from pathfleet.core.view.summary import summary_of
 from pathfleet.errors import CannotTell, StoreUnavailable

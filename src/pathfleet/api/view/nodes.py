@@ -20,10 +20,10 @@ from pathfleet.core.fabric.answers.lookup import by_label
 from pathfleet.core.fabric.answers.messages import NodePorts
 from pathfleet.core.fabric.node_ports import placed
 from pathfleet.core.facts.node_facts import Disk
-from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.listing import MapRow, with_known_commands
 from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.text import typed_names
+from pathfleet.core.traffic.path_names import named_map
 from pathfleet.core.view.guest_table import GuestFilter, GuestTable, guest_table
 from pathfleet.errors import CannotTell, NotFound, PathfleetError, Unreachable
 

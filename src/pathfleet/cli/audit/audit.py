@@ -10,11 +10,6 @@ import click
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.capture.audit import changes, html
-from pathfleet.capture.audit.audit import Audit, Audited
-from pathfleet.capture.bundle import bundle
-from pathfleet.capture.bundle.anonymize import Anonymizer
-from pathfleet.capture.sources import sources, ssh
 from pathfleet.cli.audit.bundle import FILE, captures_of, refuse_unwritable, source_options
 from pathfleet.cli.doctor.problem_lines import io_errors, problem_lines
 from pathfleet.cli.fabric import impact
@@ -24,6 +19,11 @@ from pathfleet.cli.view.grid import grid, in_shown_order, with_io_errors
 from pathfleet.cli.view.words import tally
 from pathfleet.core.report.notes import port_name
 from pathfleet.core.text.words import count, listed
+from pathfleet.features.audit import changes, html
+from pathfleet.features.audit.audit import Audit, Audited
+from pathfleet.features.audit.bundle import bundle
+from pathfleet.features.audit.bundle.anonymize import Anonymizer
+from pathfleet.features.audit.sources import sources, ssh
 
 _RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
 #: Without --all, each list ends after so many entries.

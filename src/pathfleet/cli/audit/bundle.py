@@ -10,15 +10,15 @@ from typing import Any, TypeVar
 
 import click
 
-from pathfleet.capture.bundle import bundle as bundles
-from pathfleet.capture.bundle.anonymize import Anonymizer
-from pathfleet.capture.bundle.model import Capture
-from pathfleet.capture.sources import sources, ssh
-from pathfleet.capture.sources import this_node as node
 from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import render
 from pathfleet.core.text.words import count
 from pathfleet.errors import PathfleetError
+from pathfleet.features.audit.bundle import bundle as bundles
+from pathfleet.features.audit.bundle.anonymize import Anonymizer
+from pathfleet.features.audit.bundle.model import Capture
+from pathfleet.features.audit.sources import sources, ssh
+from pathfleet.features.audit.sources import this_node as node
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -8,14 +8,14 @@ import click
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.capture.audit import replay
-from pathfleet.capture.bundle.model import LACKS, SIZE_LIMIT, Capture
-from pathfleet.capture.outputs import recognition
 from pathfleet.cli.maps.maps import exit_code, print_maps, warn_unchecked
 from pathfleet.cli.terminal import render
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import report
 from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.features.audit import replay
+from pathfleet.features.audit.bundle.model import LACKS, SIZE_LIMIT, Capture
+from pathfleet.features.audit.outputs import recognition
 
 #: The lacks that can make a broken path count as usable.
 _SHOWN = ("checker", "ana")

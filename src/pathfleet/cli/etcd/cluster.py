@@ -12,11 +12,11 @@ from pathfleet import saved
 from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
-from pathfleet.cluster.etcd import join
-from pathfleet.cluster.etcd.join import MemberStatus
-from pathfleet.cluster.etcd.join_token import Token
-from pathfleet.cluster.etcd.member_files import Machine
-from pathfleet.cluster.etcd.node_setup import NodeSetup
+from pathfleet.features.etcd_setup import join
+from pathfleet.features.etcd_setup.join import MemberStatus
+from pathfleet.features.etcd_setup.join_token import Token
+from pathfleet.features.etcd_setup.member_files import Machine
+from pathfleet.features.etcd_setup.node_setup import NodeSetup
 from pathfleet.settings import DEFAULT_FILE
 
 #: The paths and users of this node.

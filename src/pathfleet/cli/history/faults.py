@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from pathfleet.cli.doctor.problem_lines import event_text
 from pathfleet.cli.terminal.render import STYLES
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.history.document import HARMS, Entry, Outage, Outages, PastHarm
-from pathfleet.core.history.words import clock, duration
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.text.words import and_more, count, listed
+from pathfleet.features.history.core.document import HARMS, Entry, Outage, Outages, PastHarm
+from pathfleet.features.history.core.words import clock, duration
 
 _OUTCOMES = {
     "sent": "notified",

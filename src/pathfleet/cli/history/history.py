@@ -25,11 +25,11 @@ from pathfleet.cli.incidents.rows import INDENT, timestamp
 from pathfleet.cli.load.past import summary_of
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
-from pathfleet.core.history.document import ACTION, Entry, History, Outage, Outages
-from pathfleet.core.history.words import duration
 from pathfleet.core.text import quantities
 from pathfleet.core.text.words import count, listed
 from pathfleet.errors import BadValue, NotFound, PathfleetError
+from pathfleet.features.history.core.document import ACTION, Entry, History, Outage, Outages
+from pathfleet.features.history.core.words import duration
 
 _COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")
 #: More guests than an incident has.

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from pathfleet.api.client.ask import Asker
 from pathfleet.cli.incidents import rows
 from pathfleet.cli.terminal import render
-from pathfleet.core.history.incidents.document import Incident
-from pathfleet.core.lookup.answer import LoggedAt, NameMatches
+from pathfleet.features.history.core.incidents.document import Incident
+from pathfleet.features.lookup.core.answer import LoggedAt, NameMatches
 
 
 def print_of_line(answer: NameMatches, logged: LoggedAt) -> None:

@@ -8,11 +8,11 @@ from pathfleet.cli.history import faults
 from pathfleet.cli.incidents import rows
 from pathfleet.cli.incidents.rows import timestamp
 from pathfleet.cli.terminal.render import Line
-from pathfleet.core.history.document import Entry, Outages
-from pathfleet.core.history.incidents.document import Incident, by_severity
-from pathfleet.core.history.words import duration
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
+from pathfleet.features.history.core.document import Entry, Outages
+from pathfleet.features.history.core.incidents.document import Incident, by_severity
+from pathfleet.features.history.core.words import duration
 
 #: A time, and the lines that begin with it.
 Row = tuple[int, Sequence[Line]]

@@ -10,10 +10,10 @@ from pathfleet.api.client.ask import Asker
 from pathfleet.cli.history import faults as history_outages
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
-from pathfleet.core.history import words
-from pathfleet.core.history.document import Outage, Outages
-from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.text.words import count
+from pathfleet.features.history.core import words
+from pathfleet.features.history.core.document import Outage, Outages
+from pathfleet.features.history.core.incidents.document import Incident
 
 #: A row continues beside the times.
 INDENT: Final = 21

@@ -9,10 +9,10 @@ from typing import Final
 from pathfleet.api.client.client import Client
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
-from pathfleet.core.load.slow_times import DAYS, LAG_SECONDS, PastLoad, SlowTime
 from pathfleet.core.text.quantities import duration_text
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
+from pathfleet.features.load.core.slow_times import DAYS, LAG_SECONDS, PastLoad, SlowTime
 
 _EXIT_CODES: Final = {"not-slow": 0, "slow": 1, "stalled": 1, "outage": 1, "unknown": 3, "not-recorded": 3}
 _VERBS: Final = {"slow": "was slow", "stalled": "was stalled", "unknown": "may have been slow"}

@@ -8,9 +8,16 @@ from typing import Final
 from pathfleet.api.client.ask import Asker
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
-from pathfleet.core.load.document import SLOW_VERDICTS, ClusterLoad, Figures, GuestLoadRow, LoadDiagnosis, Trouble
-from pathfleet.core.load.node_load import guest_key
 from pathfleet.core.text.words import count, listed
+from pathfleet.features.load.core.document import (
+    SLOW_VERDICTS,
+    ClusterLoad,
+    Figures,
+    GuestLoadRow,
+    LoadDiagnosis,
+    Trouble,
+)
+from pathfleet.features.load.core.node_load import guest_key
 
 _HEADS: Final = ("IOPS", "READ MB/S", "WRITE MB/S", "READ MS", "WRITE MS")
 #: The page of one guest or LUN lists this number of other guests.

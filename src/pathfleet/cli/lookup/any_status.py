@@ -10,10 +10,10 @@ import click
 from pathfleet.api.client.ask import Asker
 from pathfleet.cli.lookup import describe
 from pathfleet.cli.terminal import render
-from pathfleet.core.lookup.answer import NameMatches
-from pathfleet.core.lookup.names import kernel_name
 from pathfleet.core.text import typed_names
 from pathfleet.errors import BadRequest, NotFound, StoreError
+from pathfleet.features.lookup.core.answer import NameMatches
+from pathfleet.features.lookup.core.names import kernel_name
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:

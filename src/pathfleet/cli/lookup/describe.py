@@ -16,13 +16,20 @@ from typing import TYPE_CHECKING, Final
 from pathfleet.api.client.ask import Asker
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import io_marks
-from pathfleet.core.lookup.answer import UNKNOWN_VOLUME, Inventory, MatchUser, NameMatch, NameMatches, NodeDevice
-from pathfleet.core.lookup.names import kernel_name, read_name
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.text.quantities import size_text
 from pathfleet.core.text.words import count, listed
 from pathfleet.core.view.luns.answer import StorageHealth
 from pathfleet.errors import NotFound, Unreachable
+from pathfleet.features.lookup.core.answer import (
+    UNKNOWN_VOLUME,
+    Inventory,
+    MatchUser,
+    NameMatch,
+    NameMatches,
+    NodeDevice,
+)
+from pathfleet.features.lookup.core.names import kernel_name, read_name
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
@@ -51,7 +58,7 @@ class Lookup:
 
     async def in_view(self, view: Live) -> NameMatches:
         """Return the matches without an agent. Raises NotFound, BadRequest."""
-        from pathfleet.cluster.lookup.search import look_up
+        from pathfleet.features.lookup.search import look_up
 
         return await look_up(view, self._text, self._devices, node=self._node, here=self._current.node)
 
@@ -81,7 +88,7 @@ class Lookup:
 
     async def _devices(self, node: str, name: str) -> list[NodeDevice]:
         from pathfleet.agent.maps import own_maps
-        from pathfleet.agent.maps.device_names import DeviceNames
+        from pathfleet.features.lookup.device_names import DeviceNames
 
         if node != self._current.node:
             raise Unreachable(f"cannot query {node} without the agent of this node; run the command on {node}")

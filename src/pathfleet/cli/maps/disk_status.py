@@ -16,13 +16,13 @@ from pathfleet.cli.terminal import render
 from pathfleet.core.doctor.rules.disks import remedy_of_disk
 from pathfleet.core.facts.disks import Account, Disks
 from pathfleet.core.facts.node_facts import NodeFacts
-from pathfleet.core.lookup.answer import NameMatch
 from pathfleet.core.maps.listing import PathRow
 from pathfleet.core.storage.tasks import ExamineWithoutLvm
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.words import listed
 from pathfleet.core.view.lun_status import LunStatus
 from pathfleet.errors import PathfleetError
+from pathfleet.features.lookup.core.answer import NameMatch
 from pathfleet.settings import Settings
 from pathfleet.system.facts.examine import SYSFS, examine
 from pathfleet.system.maps.multipathd import Multipathd

@@ -18,13 +18,13 @@ from pathfleet.cli.audit.bundle import refuse_unwritable
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.client.node_tasks import asked
-from pathfleet.core.history.document import Outages
-from pathfleet.core.review.case import Case, NodeEvidence, files, gaps, nodes_of
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.log_task import ReadMessages
 from pathfleet.core.text.words import count
 from pathfleet.core.view.view import View
 from pathfleet.errors import PathfleetError
+from pathfleet.features.history.core.document import Outages
+from pathfleet.features.review.core.case import Case, NodeEvidence, files, gaps, nodes_of
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 

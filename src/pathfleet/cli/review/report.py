@@ -17,11 +17,11 @@ from pathfleet.cli.fabric.impact import complete_component, component_id
 from pathfleet.cli.history.history import Moment
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
-from pathfleet.core.review import page
-from pathfleet.core.review.document import SanReport
-from pathfleet.core.review.outline import Table
-from pathfleet.core.review.sections import outline
 from pathfleet.errors import PathfleetError
+from pathfleet.features.review.core import page
+from pathfleet.features.review.core.document import SanReport
+from pathfleet.features.review.core.outline import Table
+from pathfleet.features.review.core.sections import outline
 
 _PATH: Final = ("cluster", "multipath", "report")
 #: The agent may read 13 months, and ask other nodes.

@@ -7,7 +7,7 @@ import click
 from pathfleet.cli.storage.volumes import change_here
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
-from pathfleet.cluster.storage import volume_activation
+from pathfleet.features.volumes import activation as volume_activation
 
 
 @click.command()

@@ -12,10 +12,10 @@ from pathfleet.cli.storage.volumes import change_here
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.client.node_tasks import Step, Tell
-from pathfleet.cluster.storage import volume_allocation
-from pathfleet.cluster.storage.volume_allocation import Wanted
-from pathfleet.cluster.storage.volumes import Volume, logical
 from pathfleet.errors import PathfleetError
+from pathfleet.features.volumes import allocation as volume_allocation
+from pathfleet.features.volumes.allocation import Wanted
+from pathfleet.features.volumes.listing import Volume, logical
 
 _QUIET_SECONDS: Final = 5.0
 

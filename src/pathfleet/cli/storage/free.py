@@ -8,7 +8,7 @@ from pathfleet.cli.storage.changing import Follower, without_option
 from pathfleet.cli.storage.volumes import change_here
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
-from pathfleet.cluster.storage import volume_removal
+from pathfleet.features.volumes import removal as volume_removal
 
 
 @click.command()

@@ -14,11 +14,11 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.config import namespaces
 from pathfleet.cluster.storage import storages as cluster_storage
-from pathfleet.cluster.storage.volumes import StorageStatus, Volume, Volumes, volume_named
 from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.errors import CannotTell
+from pathfleet.features.volumes.listing import StorageStatus, Volume, Volumes, volume_named
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 from pathfleet.system.process.deadlines import begun

@@ -41,11 +41,12 @@ def check_(ctx: click.Context, output: str, *, write: bool) -> None:
     Changes nothing without --write. Exit code: 0, or 69.
     """
     from pathfleet.cluster.store.check import check
+    from pathfleet.features.etcd_setup.checks import ETCD_CHECKS
 
     current = this_node.settings(ctx)
-    steps = asyncio.run(check(open_store(current.store_url)))
+    steps = asyncio.run(check(open_store(current.store_url), ETCD_CHECKS))
     if write and steps[0].outcome == "ok":  # otherwise this creates a missing store
-        steps = asyncio.run(check(open_store(current.store_url, node=current.node)))
+        steps = asyncio.run(check(open_store(current.store_url, node=current.node), ETCD_CHECKS))
     rows = [(step.outcome, step.step, "-" if step.took is None else f"{step.took} ms", step.says) for step in steps]
     render.show(
         {"store": current.store_url, "steps": steps},

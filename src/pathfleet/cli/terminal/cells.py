@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from pathfleet.core.lookup.answer import MatchLun
     from pathfleet.core.maps.listing import MapRow
+    from pathfleet.features.lookup.core.answer import MatchLun
 
 IO_ERRORS: Final = "I/O errors"
 

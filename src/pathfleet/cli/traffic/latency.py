@@ -8,10 +8,10 @@ from typing import Final
 
 from pathfleet.api.client.client import Client
 from pathfleet.cli.lookup.describe import print_fact
-from pathfleet.core.load.traffic.history import SCALES, IoHistory, last_latency
-from pathfleet.core.lookup.answer import MatchPort
 from pathfleet.core.text.words import listed
 from pathfleet.errors import PathfleetError
+from pathfleet.features.load.core.port_history import SCALES, IoHistory, last_latency
+from pathfleet.features.lookup.core.answer import MatchPort
 from pathfleet.settings import Settings
 
 _DEADLINE_SECONDS: Final = 6

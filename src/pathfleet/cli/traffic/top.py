@@ -19,13 +19,13 @@ from pathfleet.cli.load import past, tables
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import lun_cell, port_cell
 from pathfleet.cli.terminal.render import Line
-from pathfleet.core.load.document import SLOW_VERDICTS, ClusterLoad
-from pathfleet.core.load.traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
-from pathfleet.core.load.traffic.rates import Rates
 from pathfleet.core.text import quantities
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
+from pathfleet.core.traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
+from pathfleet.core.traffic.rates import Rates
 from pathfleet.errors import BadValue, NotFound, PathfleetError, Unreachable
+from pathfleet.features.load.core.document import SLOW_VERDICTS, ClusterLoad
 
 _RATES = ("IOPS", "READ MB/S", "WRITE MB/S", "MS")
 _STYLES = {"slow": "bold yellow", "lossy": "bold yellow", "partly-slow": "yellow", "not-measured": "dim"}

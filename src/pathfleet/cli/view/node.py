@@ -31,7 +31,6 @@ from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.fabric.answers.messages import NodePort, NodePorts, PortHardware
 from pathfleet.core.fabric.model.ids import Mode
 from pathfleet.core.fabric.model.naming import device_of
-from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.health import Health, rank
 from pathfleet.core.maps.listing import Answer, MapRow
 from pathfleet.core.matrix.causes import CauseEntry
@@ -40,6 +39,7 @@ from pathfleet.core.report.fabric import ReportedConnection
 from pathfleet.core.report.notes import Notes, labeled, port_name
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.words import count
+from pathfleet.core.traffic.path_names import named_map
 from pathfleet.core.view.known_node import NodeKnown, NodeReadiness, ReportedMap
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings

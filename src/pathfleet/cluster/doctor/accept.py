@@ -25,6 +25,7 @@ from pathfleet.core.alerts.overview import without_problem
 from pathfleet.core.alerts.state import OVER_SECONDS
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import Action, How, Plan
+from pathfleet.core.doctor.actions import NAMES_KEPT, AdminAction
 from pathfleet.core.doctor.baseline_plan import FOLLOWS
 from pathfleet.core.doctor.diagnosis import failed_io_named, named
 from pathfleet.core.doctor.io_errors.acknowledging import unacknowledged
@@ -36,7 +37,6 @@ from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.model.ids import CauseId, Mode
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.windows import Window
-from pathfleet.core.history.actions import NAMES_KEPT, AdminAction
 from pathfleet.core.matrix.causes import LunsByNode
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit

@@ -8,8 +8,8 @@ from functools import partial
 from msgspec.structs import replace
 
 from pathfleet.cluster.config.author import author
-from pathfleet.core.history import actions
-from pathfleet.core.history.actions import AdminAction
+from pathfleet.core.doctor import actions
+from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.core.wire.cluster_log import LogLine
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store, change_file

@@ -26,6 +26,7 @@ from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.view import live
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.doctor import mute_subjects, mutes, nodes_to_ask
+from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.core.doctor.diagnosis import in_turn, run, unread_messages
 from pathfleet.core.doctor.findings import Examined, Match, Rule
 from pathfleet.core.doctor.mutes import Mute
@@ -36,7 +37,6 @@ from pathfleet.core.doctor.problems.same_fact import one_row_per_fact
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
 from pathfleet.core.doctor.rules.nodes import no_executor
 from pathfleet.core.facts.node_facts import NodeFacts, Unexamined, sharing
-from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import typed_names

@@ -6,39 +6,21 @@ import asyncio
 import os
 import socket
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 
 from msgspec import Struct
 
-from pathfleet.cluster.etcd.member_files import Record
-from pathfleet.cluster.etcd.upkeep import check_disk, own_record
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import losses, store_files
 from pathfleet.core.config import configuration
 from pathfleet.core.report import node
 from pathfleet.core.text import typed_names
 from pathfleet.core.wire.etcd.expiry import RENEW, expiry
-from pathfleet.core.wire.etcd.upkeep import (
-    CORRUPT,
-    DEFAULT_QUOTA,
-    MAKE_ROOM,
-    NOSPACE,
-    REPAIR,
-    STATES,
-    Server,
-    alarms,
-    behind,
-    nearly_full,
-    outdated,
-    spare,
-    to_defragment,
-)
 from pathfleet.core.wire.losses import REMEDY
 from pathfleet.core.wire.losses import REPAIR as REPAIR_FILES
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 from pathfleet.store.common.extras import extras
-from pathfleet.store.etcd.admin import Admin
 from pathfleet.store.etcd.engine import EtcdStore
 from pathfleet.store.etcd.tls import certificate_end
 
@@ -47,7 +29,6 @@ SCRATCH = f"check-{socket.gethostname().partition('.')[0].lower()[:32]}-{os.getp
 _NOTICE_SECONDS = 5.0
 #: A node writes its values every minute, and a retention of one hour keeps up to two hours.
 _VERSIONS_KEPT = 180
-_WORKING = ("up", "connected")
 _NO_NODES = "0 of 0 nodes are online; start the service pathfleet-agent on each node"
 _NOT_ONLINE = {False: "offline", None: "unknown"}
 
@@ -65,30 +46,39 @@ class _NoNodes(Exception):
     """The store works, but no agent has used it."""
 
 
-async def check(store: Store) -> list[Step]:
+class EtcdChecks(Struct, frozen=True):
+    """What is known about the servers behind an etcd store."""
+
+    #: Returns a step for each member that needs attention.
+    servers: Callable[[EtcdStore], Awaitable[list[Step]]]
+    #: Whether `pathfleet cluster` has set it up, so that agents should run.
+    has_nodes_as_members: Callable[[EtcdStore], bool]
+
+
+async def check(store: Store, etcd: EtcdChecks) -> list[Step]:
     """Open a store, run all tests and close it. A store without a node is only read. Does not raise StoreError."""
     tests = {"members": _members, "read": _read}
     if store.node is not None:
         tests |= {"write": _write, "lock": _lock, "notice": _notice}
-    opened = await _tested("open", _open, store)
+    opened = await _tested("open", _open, store, etcd)
     if opened.outcome != "ok":
         return [opened, *(Step(name, "skipped", "the cluster store is not open") for name in tests)]
-    found = [opened, *[await _tested(name, test, store) for name, test in tests.items()]]
+    found = [opened, *[await _tested(name, test, store, etcd) for name, test in tests.items()]]
     if isinstance(store, EtcdStore):
         found += await _compaction(store) if all(step.outcome != "failed" for step in found) else []
-        found += await _servers(store)
+        found += await etcd.servers(store)
         if soon := expiry(certificate_end(store.address), int(time.time())):
             found.append(Step("certificate", "warning", f"{store.address.cert} {soon}; {RENEW}"))
     await store.__aexit__(None, None, None)
     return found
 
 
-async def _tested(name: str, test: Callable[[Store], Awaitable[str]], store: Store) -> Step:
+async def _tested(name: str, test: Callable[[Store], Awaitable[str]], store: Store, etcd: EtcdChecks) -> Step:
     began, outcome = time.monotonic(), "ok"
     try:
         says = await test(store)
     except _NoNodes:
-        has_nodes_as_members = isinstance(store, EtcdStore) and own_record(store.address)
+        has_nodes_as_members = isinstance(store, EtcdStore) and etcd.has_nodes_as_members(store)
         outcome, says = "warning" if has_nodes_as_members else "ok", _NO_NODES
     except StoreError as error:
         outcome, says = "failed", str(error)
@@ -107,54 +97,6 @@ async def _compaction(store: EtcdStore) -> list[Step]:
         " with --auto-compaction-mode=periodic --auto-compaction-retention=5m"
     )
     return [Step("compaction", "warning", says)] if kept > _VERSIONS_KEPT else []
-
-
-async def _servers(store: EtcdStore) -> list[Step]:
-    """Return a step for each voting member of etcd that may not work, for old settings, and for alarms or room."""
-    try:
-        async with Admin(store.address) as admin:
-            servers = await admin.servers()
-    except StoreError as error:
-        return [Step("etcd", "warning", f"the state of its members is unknown: {error}")]
-    voters = [each for each in servers if each.votes]
-    found = [_server(each, voters) for each in voters if each.state != "up"]
-    record = own_record(store.address)
-    if record and (differs := outdated(store.address.endpoints, servers)):
-        found.append(Step("etcd", "warning", f"the setting `store` {differs}; run `pathfleet cluster settings`"))
-    if CORRUPT in (raised := alarms(servers)):
-        return [*found, Step("etcd", "failed", f"alarm {CORRUPT}: {REPAIR}")]
-    remedy = _awaited(record, servers, admin.quota or DEFAULT_QUOTA) if record else MAKE_ROOM
-    if raised:
-        found.append(Step("etcd", "failed", f"alarm {NOSPACE}: the database is full; {remedy}"))
-    elif percent := nearly_full(servers, admin.quota):
-        found.append(Step("etcd", "warning", f"its file has at least {percent}% of the quota; {remedy}"))
-    return found
-
-
-def _awaited(record: Record, servers: Sequence[Server], quota: int) -> str:
-    """Return in words what the agents need to make room."""
-    try:
-        for server in servers:
-            if server.ident == record.ident:
-                check_disk(record, server, quota)
-    except StoreError as error:
-        return str(error)
-    if late := behind(servers):
-        return f"the agents wait until member {late[0].label} has caught up; see `journalctl -u etcd` there"
-    if due := to_defragment(servers, quota):
-        return (
-            f"the agent of member {due.label} must shrink its file next; if this lasts, start pathfleet-agent there,"
-            " and see `journalctl -u pathfleet-agent`"
-        )
-    return "the agents of the members make room while they can spare a member; see `journalctl -u pathfleet-agent`"
-
-
-def _server(server: Server, voters: Sequence[Server]) -> Step:
-    says, working = f"member {server.label} {STATES[server.state]}", sum(of.state in _WORKING for of in voters)
-    if server.state in ("down", "cut-off"):
-        says += f"; {spare(working, len(voters))}" if working > len(voters) // 2 else ""
-        says += "; check `journalctl -u etcd` and port 2380 there, and run `systemctl restart etcd`"
-    return Step("etcd", "ok" if server.state == "connected" else "warning", says)
 
 
 async def _open(store: Store) -> str:

@@ -25,16 +25,12 @@ import msgspec
 
 from pathfleet.agent.boot.reboots import Reboots
 from pathfleet.agent.fabric.connections import NodeConnections
-from pathfleet.agent.load.recorder import NAME as LOAD_FILE
 from pathfleet.agent.maps.baseline import Baseline
 from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.maps.known_maps import KnownMaps
 from pathfleet.agent.report.loop import Agent
 from pathfleet.agent.traffic.meter import Traffic
-from pathfleet.agent.traffic.recorder import write_samples
-from pathfleet.agent.traffic.sample_file import write_file
 from pathfleet.api.server.listener import network_socket
-from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cluster.store.tokens import Access, Role
 from pathfleet.core.alerts import deliveries
 from pathfleet.core.alerts.record import Record
@@ -46,6 +42,9 @@ from pathfleet.core.report import notes
 from pathfleet.core.storage import storagecfg
 from pathfleet.errors import SettingsError, StoreUnavailable
 from pathfleet.executor.doctor.private_files import watching
+from pathfleet.features.load.agent.port_recorder import write_samples
+from pathfleet.features.load.agent.recorder import NAME as LOAD_FILE
+from pathfleet.features.load.agent.sample_file import write_file
 from pathfleet.lab import MARKER
 from pathfleet.lab.demo import panel
 from pathfleet.lab.demo.control import Control
@@ -64,6 +63,7 @@ from pathfleet.lab.storage.volume_devices import VolumeDevices
 from pathfleet.lab.use import pvestatd
 from pathfleet.lab.use.workload import Workload
 from pathfleet.member import Member
+from pathfleet.routes import OPERATIONS
 from pathfleet.settings import API_PORT, Endpoint, Settings
 from pathfleet.store import open_store
 from pathfleet.system.maps.multipathd import Multipathd

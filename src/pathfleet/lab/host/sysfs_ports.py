@@ -7,8 +7,8 @@ net/core. A file that the kernel answers with an error is empty here. Each TCP c
 from __future__ import annotations
 
 from pathfleet.core.fabric.observation import Session
-from pathfleet.core.load.traffic.link_errors import OF_INITIATOR
 from pathfleet.core.report.fabric import UP, Initiator, PhysicalPort, Target
+from pathfleet.core.traffic.link_errors import OF_INITIATOR
 from pathfleet.lab.fabric.fabric import Nexus, interface_name
 from pathfleet.lab.fabric.identity import iqn
 from pathfleet.lab.host.connections import adapter_of, in_full

@@ -7,9 +7,9 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable
 
-from pathfleet.core.load.traffic.link_errors import OF_INITIATOR, OF_TARGET
 from pathfleet.core.maps.timers import Timers
 from pathfleet.core.report.fabric import Initiator
+from pathfleet.core.traffic.link_errors import OF_INITIATOR, OF_TARGET
 from pathfleet.lab.fabric.fabric import LiveLun, Nexus
 from pathfleet.lab.host.load import REQUEST_BYTES, SHARES, Rate, flood_iops, has_load, on_connection, queue_ms
 from pathfleet.lab.host.node import LabSysfs, Node

@@ -9,9 +9,9 @@ from pathlib import Path
 from sqlite3 import Connection
 from typing import Final
 
-from pathfleet.agent.history import day_tables
-from pathfleet.agent.history.recorder import history_file
-from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, LunSize, Requests, day_of
+from pathfleet.features.history.agent import day_tables
+from pathfleet.features.history.agent.recorder import history_file
+from pathfleet.features.history.core.days.rows import DAY_SECONDS, DayRow, LunSize, Requests, day_of
 from pathfleet.lab.fabric.fabric import LiveLun
 from pathfleet.lab.fabric.san import San
 from pathfleet.lab.host.load import SHARES, has_load, healthy_rate

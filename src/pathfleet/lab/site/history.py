@@ -10,15 +10,15 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.agent.history import faults, tables
-from pathfleet.agent.history.recorder import history_file
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.history.changes import SIMULATED, grouped
-from pathfleet.core.history.document import Change
-from pathfleet.core.history.episodes import CauseState, Episode
-from pathfleet.core.history.hits import Hit
 from pathfleet.core.maps.health import health_of
 from pathfleet.core.report.users import GUEST
+from pathfleet.features.history.agent import faults, tables
+from pathfleet.features.history.agent.recorder import history_file
+from pathfleet.features.history.core.changes import SIMULATED, grouped
+from pathfleet.features.history.core.document import Change
+from pathfleet.features.history.core.episodes import CauseState, Episode
+from pathfleet.features.history.core.hits import Hit
 from pathfleet.lab.fabric.san import San
 from pathfleet.lab.site.story import PAST_SECONDS, Incident
 from pathfleet.lab.storage.lvm import Groups, Tools

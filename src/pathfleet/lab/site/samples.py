@@ -7,12 +7,12 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Final
 
-from pathfleet.core.load.flows import Flow, Io, io_sum
-from pathfleet.core.load.rings import LoadRings, Point, SeriesKey
-from pathfleet.core.load.traffic.history import SCALES
-from pathfleet.core.load.traffic.rates import Rates
-from pathfleet.core.load.traffic.rings import Rings
 from pathfleet.core.report.fabric import Pair
+from pathfleet.core.traffic.rates import Rates
+from pathfleet.features.load.core.flows import Flow, Io, io_sum
+from pathfleet.features.load.core.port_history import SCALES
+from pathfleet.features.load.core.port_rings import Rings
+from pathfleet.features.load.core.rings import LoadRings, Point, SeriesKey
 from pathfleet.lab.fabric.fabric import LiveLun, Nexus
 from pathfleet.lab.fabric.san import San
 from pathfleet.lab.host.load import REQUEST_BYTES, SHARES, Rate, has_load, healthy_rate

@@ -7,10 +7,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.history.document import HARMS
-from pathfleet.core.history.spans import Span
 from pathfleet.core.report.notes import LUN, Notes
 from pathfleet.core.wire.wire import Severity
+from pathfleet.features.history.core.document import HARMS
+from pathfleet.features.history.core.spans import Span
 from pathfleet.lab.fabric.fabric import Fabric, Nexus
 
 PAST_SECONDS: Final = 86_400

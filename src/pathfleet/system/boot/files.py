@@ -40,7 +40,7 @@ SCRIPTS: Final = (
 POOLS: Final = "/etc/libvirt/storage/autostart"
 _LOCAL_UNITS: Final = "/etc/systemd/system"
 _UNIT_DIRECTORIES: Final = (_LOCAL_UNITS, "/usr/lib/systemd/system", "/lib/systemd/system")
-#: The targets that a normal boot does not reach. `capture/script.sh` has them too.
+#: The targets that a normal boot does not reach. `features/audit/script.sh` has them too.
 _OFF_BOOT: Final = (
     *("rescue.", "emergency.", "initrd", "system-update", "shutdown.", "final.", "reboot.", "halt.", "poweroff."),
     *("kexec.", "sleep.", "suspend", "hibernate.", "hybrid-sleep."),

@@ -28,7 +28,7 @@ _SESSION_KEY: Final = re.compile(
     r"^[ \t]*node\.session\.(nr_sessions|auth\.username|auth\.password)[ \t]+=(.*)\n", re.MULTILINE
 )
 _OPTIONS: Final = {"t": "transport", "a": "traddr", "s": "trsvcid", "f": "host-iface", "w": "host-traddr", "n": "nqn"}
-#: Values, and the options of nvme-cli 2, which skips a line with another. `capture/script.sh` has them too.
+#: Values, and the options of nvme-cli 2, which skips a line with another. `features/audit/script.sh` has them too.
 _KNOWN: Final = re.compile(
     r"(?!-).*|-.?|-.?[0-9].*|-[a-zA-Z]-[0-9].*|-t(tcp|rdma)|--?("
     r"transport|nqn|traddr|trsvcid|host-traddr|host-iface|hostnqn|hostid|dhchap-secret|"

@@ -9,9 +9,9 @@ import time
 from collections.abc import Iterable, Iterator
 from threading import Thread
 
-from pathfleet.core.load.traffic import link_errors
 from pathfleet.core.maps.timers import Timers, on_kernel
 from pathfleet.core.report.fabric import Initiator
+from pathfleet.core.traffic import link_errors
 from pathfleet.system.fabric.nvme import dev_loss_tmo
 from pathfleet.system.maps.sysfs import Sysfs
 

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
-from pathfleet.core.load.traffic import standstill
+from pathfleet.core.traffic import standstill
 from pathfleet.system.maps.sysfs import Sysfs
 
 _STEP_SECONDS: Final = 0.1

@@ -3,19 +3,19 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent.history import faults
 from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.alerts.text.subjects import subjects
 from pathfleet.core.doctor.diagnosis import acceptance, problems
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.mutes import FOREVER
 from pathfleet.core.doctor.rules.failed_io import is_accepted
-from pathfleet.core.history.faults import Wanted
-from pathfleet.core.history.following import Episodes
 from pathfleet.core.report.failed_io import both, content, decode
 from pathfleet.core.report.node import Versions
 from pathfleet.core.report.users import GUEST, User
 from pathfleet.core.wire import wire
+from pathfleet.features.history.agent import faults
+from pathfleet.features.history.core.faults import Wanted
+from pathfleet.features.history.core.following import Episodes
 from tests.agent.outages import empty
 from tests.core.doctor.io_errors.failures import ARRAYS, failure
 from tests.core.examined import NOW, column, info

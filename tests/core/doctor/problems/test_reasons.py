@@ -2,11 +2,7 @@
 
 import pytest
 
-from pathfleet.capture.bundle.assemble import assemble
-from pathfleet.capture.bundle.model import Output
-from pathfleet.capture.maps.repeated_listings import Listed
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.history import changes as history
 from pathfleet.core.matrix import cells, column
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
@@ -16,6 +12,10 @@ from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.text import words
 from pathfleet.core.wire import reasons
 from pathfleet.core.wire.reasons import NodeDoubt
+from pathfleet.features.audit.bundle.assemble import assemble
+from pathfleet.features.audit.bundle.model import Output
+from pathfleet.features.audit.maps.repeated_listings import Listed
+from pathfleet.features.history.core import changes as history
 from tests.core.fabric.published import NOW, PORT, columns, values
 
 REPORT = Report({"w": MapReport("optimal", 2, 2)}, NOW)

@@ -250,3 +250,9 @@ def _settings(section: Section, around: Place, key: tuple[str, ...]) -> Iterator
             yield (*key, entry.keyword, entry.value), LISTED
         elif entry.keyword not in IDENTITY.get(place, ()):
             yield (*key, ALIASES.get(entry.keyword, entry.keyword)), canonical(place, entry.keyword, entry.value)
+
+
+def polling_interval_in(text: str) -> int | None:
+    """Return the `polling_interval` in the reply to `show config`."""
+    value = of_text(text).get(("defaults", "polling_interval"), "")
+    return int(value) if value.isdecimal() else None

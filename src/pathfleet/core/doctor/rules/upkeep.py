@@ -1,6 +1,6 @@
 """Rules about pathfleet itself: alerts that reach no one, its etcd, and commands that ended between two steps.
 
-`cluster/etcd/upkeep.py` looks at the members and the room of an etcd that still works.
+`features/etcd_setup/upkeep.py` looks at the members and the room of an etcd that still works.
 """
 
 from __future__ import annotations

@@ -1,1 +1,0 @@
-"""Read incidents from the history of this node."""

@@ -1,1 +1,0 @@
-"""The operations and metrics about the load and the latency of guests and LUNs."""

@@ -1,1 +1,0 @@
-"""The operations that find what any name stands for."""

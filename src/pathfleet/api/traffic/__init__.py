@@ -1,1 +1,0 @@
-"""The operations and metrics about I/O."""

@@ -1,1 +1,0 @@
-"""Judge captures together, as a live cluster would."""

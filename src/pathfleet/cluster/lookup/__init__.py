@@ -1,1 +1,0 @@
-"""Find what any name stands for, in the whole cluster."""

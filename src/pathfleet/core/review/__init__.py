@@ -1,1 +1,0 @@
-"""The report on the SAN for a time range: one document, its words and its page."""

@@ -1,0 +1,1 @@
+"""The past of the cluster: changes, outages, incidents, availability and daily figures."""

@@ -1,0 +1,42 @@
+"""The last labels in the history. They never expire, because one row for each LUN and port is little."""
+
+from __future__ import annotations
+
+from sqlite3 import Connection
+from typing import Final
+
+from pathfleet.core.view.view import View
+from pathfleet.features.history.core.days.trends import labels_of
+from pathfleet.features.history.core.last_labels import LastLabels
+
+_LUN: Final = "lun"
+_PART: Final = "part"
+
+
+def of_view(view: View) -> LastLabels:
+    """Return the labels to keep. A LUN without a map has none, because it loses its names while it is retired."""
+    mapped = set[str]().union(*(column.maps for column in view.matrix.columns.values()))
+    present = labels_of(view)
+    luns = {wwid: label for wwid, label in present.luns.items() if wwid in mapped and label != wwid}
+    return LastLabels(luns, present.parts)
+
+
+def put(db: Connection, labels: LastLabels) -> None:
+    """Write those labels that have changed."""
+    db.executemany("INSERT OR REPLACE INTO label VALUES (?, ?, ?)", _rows(labels) - _rows(find(db)))
+
+
+def add_missing(db: Connection, labels: LastLabels) -> None:
+    """Add the labels of another node for what this one has never seen."""
+    db.executemany("INSERT OR IGNORE INTO label VALUES (?, ?, ?)", _rows(labels))
+
+
+def find(db: Connection) -> LastLabels:
+    """Return all labels."""
+    query = "SELECT id, text FROM label WHERE kind = ?"
+    return LastLabels(dict(db.execute(query, (_LUN,))), dict(db.execute(query, (_PART,))))
+
+
+def _rows(labels: LastLabels) -> set[tuple[str, str, str]]:
+    by_kind = {_LUN: labels.luns, _PART: labels.parts}
+    return {(kind, key, text) for kind, texts in by_kind.items() for key, text in texts.items()}

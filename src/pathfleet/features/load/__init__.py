@@ -1,0 +1,1 @@
+"""The I/O of ports, LUNs and guests in the last day, and why a guest is slow."""

@@ -1,0 +1,1 @@
+"""Which names the objects of the cluster have, and what an answer says about each."""

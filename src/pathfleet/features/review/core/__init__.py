@@ -1,0 +1,1 @@
+"""The document of a report, its words and its page."""

@@ -1,0 +1,77 @@
+"""What is not redundant now: the answers of `impact` for all components, and the losses at a reboot."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from pathfleet.core.fabric.impact.answer import Impact, luns_of, nodes_of
+from pathfleet.core.fabric.model.graph import Part
+from pathfleet.core.fabric.model.parts import KINDS
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.report.cause_users import name_or_count, named
+from pathfleet.core.text.typed_names import natural
+from pathfleet.core.text.words import count, listed
+from pathfleet.features.review.core.document import Redundancy, WeakPoint
+
+#: Each array is the only way to its LUNs, and each node to its guests.
+_NEVER_REDUNDANT: Final = ("array", "node")
+#: A reason takes a whole `impact`, which is slow in a large cluster.
+_MOST_EXPLAINED: Final = 20
+
+
+def redundancy(san: Fabric, only: Collection[str] | None = None) -> Redundancy:
+    """Return the redundancy of all components, or `only` of those with these ids."""
+    answers = san.document(with_answers=True).answers
+    parts = [san.parts[part_id] for part_id in answers if only is None or part_id in only]
+    judged = [part for part in parts if part.kind not in _NEVER_REDUNDANT]
+    weak_points = []
+    for answer in ("no", "cannot-tell"):
+        groups = _by_widest([part for part in judged if answers[part.id] == answer])
+        for place, (part, *included) in enumerate(groups):
+            reason = _reason(san.effect([part.id]), san) if place < _MOST_EXPLAINED else "see `pathfleet impact`"
+            includes = tuple(other.id for other in included)
+            weak_points.append(WeakPoint(part.id, san.title(part), answers[part.id], reason, includes))
+    rebooted = san.reboots([part for part in parts if part.kind == "node"])
+    return Redundancy(
+        weak_points=tuple(weak_points),
+        can_fail=tuple(part.id for part in judged if answers[part.id] in ("yes", "without-spare")),
+        unknown=san.unknown,
+        after_reboot=rebooted.after_reboot or (),
+        after_reboot_unknown=rebooted.after_reboot_unknown,
+    )
+
+
+def _by_widest(parts: Sequence[Part]) -> list[list[Part]]:
+    """Return groups that begin with a part, and go on with those whose connections all run through it."""
+    groups: list[list[Part]] = []
+    for part in sorted(parts, key=_widest_first):
+        for group in groups:
+            if not part.through & ~group[0].through:
+                group.append(part)
+                break
+        else:
+            groups.append([part])
+    return groups
+
+
+def _widest_first(part: Part) -> tuple[object, ...]:
+    return -part.through.bit_count(), -KINDS.index(part.kind), natural(part.id)
+
+
+def _reason(effect: Impact, san: Fabric) -> str:
+    """Return what needs a part, or why that is unknown."""
+    if effect.doubts and effect.answer == "cannot-tell" and not effect.unknown:
+        return "; ".join(doubt.reason for doubt in effect.doubts)
+    if not effect.lost:
+        return effect.reason
+    luns = luns_of(effect.lost)
+    which = f"LUN {san.names.luns(luns)}" if len(luns) == 1 else f"{count(len(luns), 'LUN')} ({san.names.luns(luns)})"
+    text = f"only way to {which} on {name_or_count(nodes_of(effect.lost))}"
+    users = dict.fromkeys(named(user) for user in effect.users if user.effect == "no-path")
+    if not users:
+        return text
+    if len(users) <= 3:
+        return f"{text}: {listed(users)}"
+    # an answer does not have all of very many users, so they are not counted
+    return f"{text}: {', '.join([*users][:2])} and others"

@@ -1,0 +1,111 @@
+"""A report in words. They add no verdict to its document."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.text.words import count, listed
+from pathfleet.features.history.core.words import moment
+from pathfleet.features.review.core import past_sections as past
+from pathfleet.features.review.core.document import OpenItems, Redundancy, SanReport
+from pathfleet.features.review.core.outline import Block, Detail, Outline, Section, Table
+
+
+def outline(report: SanReport, most: int, *, is_brief: bool = False) -> Outline:
+    """Return a report in words and local time. A table has at most this number of rows."""
+    subject = ": ".join(filter(None, (report.cluster or "SAN", report.component)))
+    sections = {
+        "Coverage": _coverage(report),
+        "Not redundant now": _redundancy(report.redundancy),
+        "Availability": past.availability(report, most),
+        "Incidents": past.incidents(report, is_brief=is_brief),
+        "Getting worse": past.worse(report, most),
+        "Slow times": past.slow_times(report, is_brief=is_brief),
+        "Capacity": past.capacity(report),
+        "Open now in the cluster": _open(report.open),
+    }
+    return Outline(
+        title=f"{subject}, {moment(report.since)} to {moment(report.until)}",
+        sections=[
+            Section(title, [*_shortened(blocks, most, is_brief=is_brief)]) for title, blocks in sections.items()
+        ],
+    )
+
+
+def _shortened(pieces: Iterator[Block | Detail], most: int, *, is_brief: bool) -> Iterator[Block]:
+    """Yield blocks without empty tables, and with the number of the rows that long ones leave out."""
+    for piece in pieces:
+        if is_brief and isinstance(piece, Detail):
+            continue
+        block = piece.block if isinstance(piece, Detail) else piece
+        if not isinstance(block, Table):
+            yield block
+            continue
+        if block.rows:
+            yield Table(block.heads, block.rows[:most])
+        if len(block.rows) > most:
+            yield f"and {len(block.rows) - most:,} more, which the report has in JSON"
+
+
+def _coverage(report: SanReport) -> Iterator[Block | Detail]:
+    yield from past.recorded(report)
+    yield from (f"Warning: {warning}" for warning in report.warnings)
+    yield Detail(f"Made on {report.node} at {moment(report.time, '%Y-%m-%d %H:%M %Z')}.")
+
+
+def _redundancy(redundancy: Redundancy) -> Iterator[Block | Detail]:
+    needed = []
+    doubted = defaultdict[str, list[str]](list)
+    for point in redundancy.weak_points:
+        title = point.title
+        if point.includes:
+            title += f" (with {count(len(point.includes), 'more component')})"
+        if point.answer == "no":
+            needed.append((title, point.reason))
+        else:
+            doubted[point.reason].append(title)
+    yield Table(("Component", "Why"), needed)
+    for reason, titles in doubted.items():
+        yield f"Cannot tell for {listed(titles)}: {reason}."
+    if redundancy.unknown:
+        yield f"The paths of {listed(redundancy.unknown)} are unknown."
+    if redundancy.can_fail:
+        others = count(len(redundancy.can_fail), "other component" if redundancy.weak_points else "component")
+        yield f"{others} can fail without an outage, one at a time."
+        yield Detail("A whole array or node is never redundant.")
+    elif not redundancy.weak_points:
+        yield "No port, switch or controller is known."
+    yield Table(("Node", "Loss"), [(loss.node, loss.text) for loss in redundancy.after_reboot])
+    for doubt in redundancy.after_reboot_unknown:
+        yield f"Cannot tell what {listed(doubt.nodes)} would lose at a reboot: {doubt.reason}."
+
+
+def _open(items: OpenItems) -> Iterator[Block]:
+    windows = "unreadable maintenance windows"
+    if items.windows is not None:
+        windows = _number(items.windows, "maintenance window")
+    yield f"{_number(items.problems, 'problem').capitalize()}, {windows}, {_number(items.advice, 'suggestion')}."
+    rows = [(problem.short_id, _standing(problem), _problem_text(problem)) for problem in items.problems]
+    rows += [(str(window.id), "maintenance", f"{window.subject}: {window.purpose}") for window in items.windows or ()]
+    yield Table(("ID", "Kind", "What"), rows)
+    for unchecked in items.unexamined:
+        yield f"Not examined: {unchecked.what} on {listed(unchecked.nodes)}."
+
+
+def _standing(problem: Problem) -> str:
+    if problem.mute is None:
+        return problem.severity
+    return "acknowledged" if problem.mute.accepted else "muted"
+
+
+def _problem_text(problem: Problem) -> str:
+    if problem.mute is None:
+        return problem.title
+    remark = ": ".join(filter(None, (problem.mute.author, problem.mute.reason)))
+    return f"{problem.title} ({remark})" if remark else problem.title
+
+
+def _number(things: Sequence[object], noun: str) -> str:
+    return count(len(things), noun) if things else f"no {noun}"
