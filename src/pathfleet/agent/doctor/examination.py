@@ -219,15 +219,23 @@ class Examiner:
                 loop.call_later(_STEP_SECONDS / 2, self._tidy)
                 if found != last:
                     result_changed = now
-                again = _pause_with_problem(now - max(changed, result_changed), duration=self._duration)
-                # right after a repair, the disks can still be as before
-                if self._suspects or now - changed < _SETTLE_SECONDS:
-                    again = _SETTLE_SECONDS
-                due = overdue = checked + (again if self._suspects or _has_problem(found, last) else PERIOD_SECONDS)
+                due = overdue = checked + self._pause_seconds(found, last, now - changed, now - result_changed)
                 rests_until = checked + self._rest_seconds(found, last)
             elif now - checked >= _AGAIN_SECONDS:  # the store may have rejected or lost the value
                 checked = now
                 await self._publish(await self._stored())
+
+    def _pause_seconds(
+        self, result: Examination, before: Examination | None, unchanged_seconds: float, same_result_seconds: float
+    ) -> float:
+        """Return the time until the next examination, unless the node changes earlier."""
+        if self._suspects:
+            return _SETTLE_SECONDS
+        if not _has_problem(result, before):
+            return PERIOD_SECONDS
+        if unchanged_seconds < _SETTLE_SECONDS:
+            return _SETTLE_SECONDS  # right after a repair, the disks can still be as before
+        return _pause_with_problem(min(unchanged_seconds, same_result_seconds), duration=self._duration)
 
     def _rest_seconds(self, found: Examination, before: Examination | None) -> float:
         """Return the least time until the next examination. A brief problem must end before its alert is due."""

@@ -96,7 +96,9 @@ class LoggedErrors:
     def _hear_mount(self, event: Event) -> None:
         self._unconfirmed.pop(event.device, None)
         stop = self.stops.get(event.device)
-        if stop and not stop.file_system.instance and (event.last or 0) > (stop.event.last or 0):
+        if stop is None or stop.file_system.instance:
+            return
+        if (event.last or 0) > (stop.event.last or 0):
             del self.stops[event.device]
 
     def _hear_harm(self, event: Event, old_until: int, now: int) -> None:

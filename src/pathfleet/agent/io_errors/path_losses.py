@@ -79,27 +79,45 @@ class PathLosses:
 
     def see(self, snapshot: Snapshot, users: Users | None, now: int) -> set[str]:
         """Add a reading, and return the LUNs without a path. `users` is None if they are unknown now."""
-        luns, before = snapshot.luns, self._luns
+        luns = snapshot.luns
         gone = snapshot.nvme.gone if snapshot.nvme and not snapshot.nvme.failing else {}
-        vanished = {each.map.uuid for each in before.verdicts}.intersection(gone) if before and gone else set()
-        pathless = {each.map.uuid: each for each in luns.verdicts if not each.active}
-        failing = {wwid for wwid, each in pathless.items() if each.health is Health.FAILED and not _holds(each)}
-        is_watched = now - self._seen_at <= _WATCHED_SECONDS
-        ran_out = {wwid for wwid, end in self._deadlines.items() if is_watched and end <= now and wwid not in pathless}
-        for wwid in failing | vanished | ran_out | self._between:
-            if wwid not in self._losses or self._losses[wwid].end is not None:
-                self._losses[wwid] = Loss(now)
-                self._removed.discard(wwid)
+        pathless = {lun.map.uuid: lun for lun in luns.verdicts if not lun.active}
+        vanished = self._seen_last_time(gone)
+        self._begin(self._failing_without_path(pathless, now) | vanished | self._between, now)
         self._name(vanished)  # the next users lack these LUNs
         self._users.known = users or self._users.known
         self._name(self._of_same_disks(luns))
         self._pathless_at |= {wwid: now for wwid, loss in self._losses.items() if loss.end is None}
         self._pathless = set(pathless)
-        if before is None or luns.verdicts is not before.verdicts:
-            self._luns, self.by_device = luns, {each.map.sysfs: each for each in luns.verdicts}
-        self._deadlines = {wwid: now + left for wwid, each in pathless.items() if (left := seconds_left(each))}
-        self._heard, self._heard_before, self._between, self._seen_at = defaultdict(dict), self._heard, set(), now
+        if self._luns is None or luns.verdicts is not self._luns.verdicts:
+            self._luns = luns
+            self.by_device = {lun.map.sysfs: lun for lun in luns.verdicts}
+        self._deadlines = {wwid: now + left for wwid, lun in pathless.items() if (left := seconds_left(lun))}
+        self._heard_before = self._heard
+        self._heard = defaultdict(dict)
+        self._between = set()
+        self._seen_at = now
         return {*pathless, *gone}
+
+    def _seen_last_time(self, wwids: Collection[str]) -> set[str]:
+        """Return those LUNs that the last reading had."""
+        if not (self._luns and wwids):
+            return set()
+        return {lun.map.uuid for lun in self._luns.verdicts}.intersection(wwids)
+
+    def _failing_without_path(self, pathless: Mapping[str, Verdict], now: int) -> set[str]:
+        """Return the LUNs that fail I/O now, and those whose queueing ran out before a path returned."""
+        failing = {wwid for wwid, lun in pathless.items() if lun.health is Health.FAILED and not _holds(lun)}
+        if now - self._seen_at > _WATCHED_SECONDS:
+            return failing
+        return failing | {wwid for wwid, end in self._deadlines.items() if end <= now and wwid not in pathless}
+
+    def _begin(self, wwids: Iterable[str], now: int) -> None:
+        """Begin a loss for each of these LUNs, unless it has one under way."""
+        for wwid in wwids:
+            if wwid not in self._losses or self._losses[wwid].end is not None:
+                self._losses[wwid] = Loss(now)
+                self._removed.discard(wwid)
 
     def _of_same_disks(self, luns: Snapshot) -> set[str]:
         """Return the LUNs with a loss, except those that work again as a new disk. Its users came after the loss."""

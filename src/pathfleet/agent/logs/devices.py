@@ -124,7 +124,9 @@ class Devices:
             host = re.search(r"/(host\d+)/", self._sysfs.real_path(f"class/iscsi_session/{name}") or "")
             initiator = self._sysfs.iscsi_initiator(host[1], name) if host else None
             target = self._sysfs.iscsi_portal(name)
-        return Device((), initiator or "", target or "") if initiator or target else None
+        if not (initiator or target):
+            return None
+        return Device((), initiator or "", target or "")
 
     @cached_property
     def _connections(self) -> Mapping[str, Device]:

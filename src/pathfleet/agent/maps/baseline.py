@@ -18,11 +18,8 @@ Counts = dict[str, int]
 
 def counts(verdicts: tuple[Verdict, ...], ports: Mapping[str, Port]) -> Counts:
     """Return the number of paths by WWID. A map with the paths of two LUNs is left out."""
-    return {
-        verdict.map.uuid: verdict.total
-        for verdict in verdicts
-        if verdict.map.uuid and verdict.total and not has_two_luns(verdict.map, ports)
-    }
+    with_paths = (verdict for verdict in verdicts if verdict.map.uuid and verdict.total)
+    return {verdict.map.uuid: verdict.total for verdict in with_paths if not has_two_luns(verdict.map, ports)}
 
 
 class _CountsFile(StateFile[Counts]):

@@ -153,59 +153,80 @@ class Collector:
     async def collect(self, on_demand: OnDemand | None = None) -> Snapshot:
         """Return the current snapshot. It is the same object as before if nothing changed."""
         await self._expect_usual_paths(on_demand)
-        maps = await self._collect(on_demand)
+        maps = await self._read_maps(on_demand)
         await self._read_kernel_maps(maps)
         unusable = await self._unusable(maps.kernel_devices)
-        await self._look_at_nvme()
+        reading = self._joined(maps, await self._read_namespaces(maps, on_demand))
+        if self._connections:
+            reading = await self._with_connections(reading, self._connections, unusable, on_demand)
+            self._note_detached(self._connections)
+        reading = await self._with_detached(reading)
+        await self.failures.last_users.wait_for_order(reading, partial(ended_file_systems, self._sysfs))
+        self._whole = reading
+        if self.traffic:
+            self.traffic.reading = reading
+        return reading
+
+    async def _read_namespaces(self, maps: Snapshot, on_demand: OnDemand | None) -> Snapshot | None:
+        """Return the NVMe namespaces, after the node has stopped expecting the unused ones that come on demand."""
+        async with self._looking:
+            if self._nvme.needs_look():
+                await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
         self._nvme.configure(self.paths_expected)
         baseline = maps.facts.baseline if maps.daemon is Daemon.RUNNING else await self._accepted_in_time()
         nvme = self._nvme.snapshot(baseline)
-        if on_demand and nvme and not nvme.reason and (wwids := await self._on_demand(on_demand, nvme.gone)):
-            devices = msgspec.structs.replace(maps, nvme=nvme).devices
-            users = await on_demand.users(devices) if wwids & nvme.dead.keys() else None
-            self._nvme.known.reconsider(
-                {w: Leaving(is_on_demand=True, is_used=self._nvme.is_used(w, users)) for w in wwids}
-            )
-            nvme = self._nvme.snapshot(baseline)
+        if not (on_demand and nvme) or nvme.reason:
+            return nvme
+        wwids = await self._on_demand(on_demand, nvme.gone)
+        if not wwids:
+            return nvme
+        devices = msgspec.structs.replace(maps, nvme=nvme).devices
+        users = await on_demand.users(devices) if wwids & nvme.dead.keys() else None
+        leaving = {wwid: Leaving(is_on_demand=True, is_used=self._nvme.is_used(wwid, users)) for wwid in wwids}
+        self._nvme.known.reconsider(leaving)
+        return self._nvme.snapshot(baseline)
+
+    def _joined(self, maps: Snapshot, nvme: Snapshot | None) -> Snapshot:
+        """Return one reading of maps and namespaces with their deadlines. It is the last one if neither changed."""
         unread = tuple(filter(None, (self._known.unread, self._nvme.known.unread, self._unread_baseline)))
-        found = before = self._whole
-        if found is None or maps != self._of_maps or nvme is not found.nvme or unread != found.unread_state:
-            found = msgspec.structs.replace(maps, nvme=nvme, unread_state=unread)
-            self._of_maps, self._luns = maps, found.luns
-            ends = before.deadlines if before else {}
-            if ends := deadlines(self._luns.verdicts, self._luns.facts, ends, int(time.time())):
-                found = msgspec.structs.replace(found, deadlines=ends)
-            if self._luns.daemon is Daemon.RUNNING:
-                self._judged = self._luns.verdicts, self._luns.facts.devices
-        if self._connections:
-            # failed paths without the failed connection under them would be a failure of the LUNs
-            if found is not before or not self._connections.has_looked:
-                async with self._looking:
-                    await asyncio.to_thread(self._connections.look, *self._judged)
-            if on_demand and self._connections.unlinked and (demand := await on_demand.declared()):
-                self._connections.notes = demand.notes
-            luns = self._luns
-            verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
-            measured = await self._measured(found)
-            intact = frozenset() if maps.daemon is Daemon.RUNNING else self._known.intact()
-            content = self._connections.content(
-                verdicts,
-                luns.facts,
-                luns.gone,
-                complete=not found.failing,
-                measured=measured,
-                paths_expected=self._nvme.paths_expected,
-                kernel=KernelView(intact, unusable, self.pathless.disks(unusable.get("pathless", ()))),
-            )
-            if content is not found.connections:
-                found = msgspec.structs.replace(found, connections=content)
-            self._note_detached(self._connections)
-        found = await self._with_detached(found)
-        await self.failures.last_users.wait_for_order(found, partial(ended_file_systems, self._sysfs))
-        self._whole = found
-        if self.traffic:
-            self.traffic.reading = found
-        return found
+        last = self._whole
+        if last is not None and maps == self._of_maps and nvme is last.nvme and unread == last.unread_state:
+            return last
+        reading = msgspec.structs.replace(maps, nvme=nvme, unread_state=unread)
+        self._of_maps = maps
+        luns = self._luns = reading.luns
+        if luns.daemon is Daemon.RUNNING:
+            self._judged = luns.verdicts, luns.facts.devices
+        ends = deadlines(luns.verdicts, luns.facts, last.deadlines if last else {}, int(time.time()))
+        return msgspec.structs.replace(reading, deadlines=ends) if ends else reading
+
+    async def _with_connections(
+        self,
+        reading: Snapshot,
+        connections: NodeConnections,
+        unusable: Mapping[str, frozenset[str]],
+        on_demand: OnDemand | None,
+    ) -> Snapshot:
+        """Return a reading with the current connections. It is the same object if it already has them."""
+        # failed paths without the failed connection under them would be a failure of the LUNs
+        if reading is not self._whole or not connections.has_looked:
+            async with self._looking:
+                await asyncio.to_thread(connections.look, *self._judged)
+        if on_demand and connections.unlinked and (demand := await on_demand.declared()):
+            connections.notes = demand.notes
+        luns = self._luns
+        measured = await self._measured(reading)
+        intact = frozenset() if reading.daemon is Daemon.RUNNING else self._known.intact()
+        content = connections.content(
+            luns.verdicts if luns.daemon is Daemon.RUNNING else None,
+            luns.facts,
+            luns.gone,
+            complete=not reading.failing,
+            measured=measured,
+            paths_expected=self._nvme.paths_expected,
+            kernel=KernelView(intact, unusable, self.pathless.disks(unusable.get("pathless", ()))),
+        )
+        return reading if content is reading.connections else msgspec.structs.replace(reading, connections=content)
 
     def _note_detached(self, connections: NodeConnections) -> None:
         """Record the maps that no failed connection took. A failed iSCSI session keeps its disks until a logout."""
@@ -251,11 +272,6 @@ class Collector:
             "protected": await asyncio.to_thread(self._kernel.flagged, devices, "ro"),
         }
 
-    async def _look_at_nvme(self) -> None:
-        async with self._looking:
-            if self._nvme.needs_look():
-                await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
-
     async def _read_kernel_maps(self, maps: Snapshot) -> None:
         """Read the kernel's maps for the next sample, if multipathd has not worked since the agent started."""
         has_unknown_maps = maps.daemon is Daemon.NOT_RESPONDING or maps.unchecked_maps
@@ -289,11 +305,10 @@ class Collector:
     async def _cut_off(self, on_demand: OnDemand, lost: Reports) -> set[str]:
         """Return the lost LUNs whose array is out of reach because of a failure."""
         # with iSCSI and NVMe, the lack of sessions proves nothing: a plug-in may log in only when a guest starts
-        suspects = [
-            wwid
-            for wwid, map_ in lost.items()
-            if map_.transport == "fc" or on_demand.has_failed(wwid, map_.since or 0)
-        ]
+        suspects = []
+        for wwid, map_ in lost.items():
+            if map_.transport == "fc" or on_demand.has_failed(wwid, map_.since or 0):
+                suspects.append(wwid)
         if not (suspects and self._connections):
             return set()
         if not self._connections.has_looked:
@@ -340,35 +355,50 @@ class Collector:
         self.pathless.see_disks(maps)
         return {wwid: device.dm for wwid, device in maps.items()}
 
-    async def _collect(self, on_demand: OnDemand | None) -> Snapshot:
+    async def _read_maps(self, on_demand: OnDemand | None) -> Snapshot:
+        """Return the maps of multipathd and the lost ones, or the reason why multipathd lists none."""
         self._known.begin_reading()
         self.pathless.begin_reading()
         try:
             maps = await self.multipathd.maps()
         except NotRunning as error:
             self._version_until = -math.inf
-            daemon = Daemon.NOT_INSTALLED if isinstance(error, NotInstalled) else Daemon.NOT_RUNNING
-            devices = await self._kernel_devices()
-            count = len(devices)
-            unchecked = f"; the kernel has {count} multipath map(s) whose paths are not checked" if count else ""
-            gone = self._known.all()
-            if daemon is Daemon.NOT_RUNNING and not count and not self._known.has_seen_maps:  # as after a boot
-                marked = await self._without_map.marked({**self._known.lost, **self._known.last_seen()})
-                gone = {**gone, **{wwid: each for wwid, each in marked.items() if each.state == NO_MAP}}
-            return Snapshot(daemon, f"{error}{unchecked}", gone=gone, unchecked_maps=count, kernel_devices=devices)
+            return await self._read_without_daemon(error)
         except CannotTell as error:
             devices = await self._kernel_devices()
+            gone = self._known.all()
             return Snapshot(
-                Daemon.NOT_RESPONDING,
-                str(error),
-                version=self._version,
-                gone=self._known.all(),
-                kernel_devices=devices,
+                Daemon.NOT_RESPONDING, str(error), version=self._version, gone=gone, kernel_devices=devices
             )
         self.pathless.end_reading()
-        of_kernel, forgotten = await self._kernel.look(maps, self._known.present)
+        reading = await self._judge(maps)
+        self._known.update(reading.verdicts, self._sysfs.running_luns)
+        if self._connections:
+            self._known.note_targets(self._connections.targets_of)
+        gone = await self._lost_maps(on_demand)
+        if reading.gone is not gone:
+            reading = msgspec.structs.replace(reading, gone=gone)
+        self._last = reading
+        return reading
+
+    async def _read_without_daemon(self, error: NotRunning) -> Snapshot:
+        """Return the reading of a node on which multipathd does not run."""
+        daemon = Daemon.NOT_INSTALLED if isinstance(error, NotInstalled) else Daemon.NOT_RUNNING
+        devices = await self._kernel_devices()
+        reason = str(error)
+        gone = self._known.all()
+        if devices:
+            reason += f"; the kernel has {len(devices)} multipath map(s) whose paths are not checked"
+        elif daemon is Daemon.NOT_RUNNING and not self._known.has_seen_maps:  # as after a boot
+            marked = await self._without_map.marked({**self._known.lost, **self._known.last_seen()})
+            gone = {**gone, **{wwid: map_ for wwid, map_ in marked.items() if map_.state == NO_MAP}}
+        return Snapshot(daemon, reason, gone=gone, unchecked_maps=len(devices), kernel_devices=devices)
+
+    async def _judge(self, maps: tuple[Map, ...]) -> Snapshot:
+        """Return a reading with the verdicts of these maps. It is the last one if maps, facts and version stay."""
+        kernel_facts, forgotten = await self._kernel.look(maps, self._known.present)
         facts = msgspec.structs.replace(
-            of_kernel,
+            kernel_facts,
             baseline=await self._accepted_in_time(),
             transports=self._transports,
             brief=self._stalls.brief(maps, asyncio.get_running_loop().time()),
@@ -376,30 +406,29 @@ class Collector:
         version = await self._known_version()
         last = self._last
         # a change of `forgotten` also changes `facts.kernel`
-        if last is None or maps is not self._maps or (facts, version) != (last.facts, last.version):
-            known = last.verdicts if last and last.facts == facts else ()
-            verdicts = judge_all((*maps, *forgotten), facts, known)
-            told = last.arrays if last else {}
-            # transports and arrays follow from this, and a failed path changes none of it
-            lasting = [(v.map.uuid, v.map.vend, v.map.prod, v.transport) for v in verdicts]
-            if lasting != self._lasting:
-                self._transports = {v.map.uuid: v.transport for v in verdicts if v.transport}
-                told, self._lasting = arrays.arrays(verdict.map for verdict in verdicts), lasting
-            last, self._maps = Snapshot(Daemon.RUNNING, None, verdicts, facts, version, arrays=told), maps
-        self._known.update(last.verdicts, self._sysfs.running_luns)
-        if self._connections:
-            self._known.note_targets(self._connections.targets_of)
+        if last is not None and maps is self._maps and (facts, version) == (last.facts, last.version):
+            return last
+        reusable = last.verdicts if last and last.facts == facts else ()
+        verdicts = judge_all((*maps, *forgotten), facts, reusable)
+        lun_arrays = last.arrays if last else {}
+        # transports and arrays follow from this, and a failed path changes none of it
+        lasting = [(lun.map.uuid, lun.map.vend, lun.map.prod, lun.transport) for lun in verdicts]
+        if lasting != self._lasting:
+            self._transports = {lun.map.uuid: lun.transport for lun in verdicts if lun.transport}
+            lun_arrays = arrays.arrays(lun.map for lun in verdicts)
+            self._lasting = lasting
+        self._maps = maps
+        return Snapshot(Daemon.RUNNING, None, verdicts, facts, version, arrays=lun_arrays)
+
+    async def _lost_maps(self, on_demand: OnDemand | None) -> Reports:
+        """Return the lost maps, after the node has stopped expecting the unused ones that come on demand."""
         gone = await self._without_map.marked(self._known.lost)
-        if on_demand and (luns := await self._on_demand(on_demand, gone)):
-            # the kernel removes no map that is open, but something may use a disk that still works
-            self._known.reconsider(
-                {w: Leaving(is_on_demand=True, is_used=None if gone[w].state == NO_MAP else False) for w in luns}
-            )
-            gone = await self._without_map.marked(self._known.lost)
-        if last.gone is not gone:
-            last = msgspec.structs.replace(last, gone=gone)
-        self._last = last
-        return last
+        if not (on_demand and (wwids := await self._on_demand(on_demand, gone))):
+            return gone
+        # the kernel removes no map that is open, but something may use a disk that still works
+        is_used = {wwid: None if gone[wwid].state == NO_MAP else False for wwid in wwids}
+        self._known.reconsider({wwid: Leaving(is_on_demand=True, is_used=is_used[wwid]) for wwid in wwids})
+        return await self._without_map.marked(self._known.lost)
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. The kernel is read again after one about a map, unless only the state of a path changed."""

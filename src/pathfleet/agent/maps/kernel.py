@@ -142,11 +142,11 @@ class Kernel:
         """
         kernel = self._sysfs.other_maps({map_.uuid for map_ in maps}) or {}
         self._missed_since = {wwid: self._missed_since.get(wwid, now) for wwid in kernel}
-        return tuple(
-            Map(kernel[wwid].name or wwid, wwid, kernel[wwid].dm)
-            for wwid, since in sorted(self._missed_since.items())
-            if wwid in known or now - since >= self._settle_seconds
-        )
+        forgotten = []
+        for wwid, since in sorted(self._missed_since.items()):
+            if wwid in known or now - since >= self._settle_seconds:
+                forgotten.append(Map(kernel[wwid].name or wwid, wwid, kernel[wwid].dm))
+        return tuple(forgotten)
 
     async def _paths_of(self, pathless: Sequence[Map]) -> dict[str, KernelMap]:
         """Return the kernel's paths of maps that multipathd shows without paths."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 
 from pathfleet.agent.fabric.connections import NodeConnections
@@ -31,12 +32,13 @@ async def read_for_command(current: Settings) -> Answer:
 
 def collector(current: Settings, *, remembers: bool = False) -> Collector:
     """Return the collector of this node's maps. For the agent, it `remembers` lost maps and connections."""
-    state, sysfs = Path(current.state_directory), Sysfs(Path(current.sysfs))
-    return Collector(
-        Multipathd(current.multipathd_socket),
-        sysfs=sysfs,
-        baseline=Baseline(state),
-        known=KnownMaps(state) if remembers else None,
-        connections=NodeConnections(Connections(sysfs), state) if remembers else None,
-        traffic=Traffic(Counters(sysfs)) if remembers and current.io_sampling else None,
+    state = Path(current.state_directory)
+    sysfs = Sysfs(Path(current.sysfs))
+    make = partial(Collector, Multipathd(current.multipathd_socket), sysfs=sysfs, baseline=Baseline(state))
+    if not remembers:
+        return make()
+    return make(
+        known=KnownMaps(state),
+        connections=NodeConnections(Connections(sysfs), state),
+        traffic=Traffic(Counters(sysfs)) if current.io_sampling else None,
     )

@@ -128,21 +128,21 @@ class Publisher:
         wanted: dict[str, Content | None] = {**self._contents, node.KEY: node.content(info)}
         if (failed := self._failed_io(snapshot, info, stored)) or failed_io.KEY in stored:
             wanted[failed_io.KEY] = failed
-        leftovers = {key for key in stored if report.is_chunk(key, report.EXPECTED_KEY) and key not in wanted}
-        if snapshot.daemon is not Daemon.NOT_RESPONDING:
-            leftovers |= {key for key in stored if _is_of_a_report(key) and key not in wanted}
-        if snapshot.nvme is None or snapshot.nvme.daemon is Daemon.RUNNING:
-            leftovers |= {key for key in stored if key.startswith(nvme.KEY) and key not in wanted}
+        has_written_all = await self._write(wanted, _leftovers(stored.keys() - wanted.keys(), snapshot))
+        return has_written_all and not self.is_behind
+
+    async def _write(self, wanted: Mapping[str, Content | None], leftovers: set[str]) -> bool:
+        """Write the wanted values, and then remove the leftovers. Return whether the store took all of that."""
         unwritten: list[str] = []
         for key, content in {**wanted, **dict.fromkeys(sorted(leftovers))}.items():
             # the first value refers to its chunks, so it is written only after all of them
-            waits = any(key in leftovers or report.is_chunk(each, key) for each in unwritten)
+            waits = any(key in leftovers or report.is_chunk(earlier, key) for earlier in unwritten)
             began = self._clock()
             if waits or not await self._values.write(key, content):
                 unwritten.append(key)
             if self._clock() - began > _LONG_SECONDS:
                 self._on_delay()
-        return not (unwritten or self.is_behind)
+        return not unwritten
 
     def _take(self, snapshot: Snapshot) -> None:
         fresh = contents(snapshot, self._key, self._details_of)
@@ -236,6 +236,16 @@ def _has_lost_paths(before: Snapshot, now: Snapshot) -> bool:
     if not (before.connections and now.connections) or before.connections["of"] != now.connections["of"]:
         return False
     return sum(lun.active for lun in now.luns.verdicts) < sum(lun.active for lun in before.luns.verdicts)
+
+
+def _leftovers(unwanted: set[str], snapshot: Snapshot) -> set[str]:
+    """Return the keys to remove. The last values of a source stay while a reading cannot replace them."""
+    leftovers = {key for key in unwanted if report.is_chunk(key, report.EXPECTED_KEY)}
+    if snapshot.daemon is not Daemon.NOT_RESPONDING:
+        leftovers.update(filter(_is_of_a_report, unwanted))
+    if snapshot.nvme is None or snapshot.nvme.daemon is Daemon.RUNNING:
+        leftovers.update(key for key in unwanted if key.startswith(nvme.KEY))
+    return leftovers
 
 
 def _is_of_a_report(key: str) -> bool:

@@ -159,11 +159,15 @@ class Traffic:
         self._series = {pair: (*self._series.get(pair, ()), load.get(pair))[-POINTS:] for pair in paths.over}
         totals = {pair: added((self.totals.get(pair, NOTHING), *moved.get(pair, ()))) for pair in load}
         self.totals = {**self.totals, **totals}  # the sum of a port must not fall when a connection goes
-        known = (each.pair for lun in paths.luns.values() if not lun.is_unknown for each in lun.paths if each.pair)
-        before = self._records if complete else siblings.suspended(self._records, {*known}, now)
+        before = self._records if complete else siblings.suspended(self._records, self._known_connections(), now)
         self._records = siblings.follow(before, siblings.compare(groups, load, self._speeds), now)
         self._at, self._found = now, self._verdicts()
         self._publish(now)
+
+    def _known_connections(self) -> set[Pair]:
+        """Return the connections of the LUNs whose paths are known."""
+        luns = (lun for lun in self._paths.luns.values() if not lun.is_unknown)
+        return {path.pair for lun in luns for path in lun.paths if path.pair}
 
     def _read_errors(self, now: float, *, complete: bool) -> None:
         read = self._reader.errors()
@@ -182,17 +186,24 @@ class Traffic:
         self._pauses = pauses
 
     def _verdicts(self) -> Measured:
+        paces = self._records.items()
+        slow = {pair: (int(pace.since + self._offset), pace.factor) for pair, pace in paces if pace.factor}
+        lossy = {
+            port: (int(link.since + self._offset), link.lossy) for port, link in self.errors.items() if link.lossy
+        }
+        even = frozenset(pair for pair, pace in paces if pace.is_even)
+        unconfirmed = frozenset(pair for pair, pace in paces if not pace.samples)
         return Measured(
-            {pair: (int(of.since + self._offset), of.factor) for pair, of in self._records.items() if of.factor},
-            {port: (int(of.since + self._offset), of.lossy) for port, of in self.errors.items() if of.lossy},
-            frozenset(pair for pair, of in self._records.items() if of.is_even),
-            self._pauses,
-            frozenset(pair for pair, of in self._records.items() if not of.samples),
-            self._still.stalled,
-            self._still.silent,
-            self._still.stuck,
-            self._still.unanswered,
-            self._still.resumed,
+            slow=slow,
+            lossy=lossy,
+            even=even,
+            pauses=self._pauses,
+            unconfirmed=unconfirmed,
+            stalled=self._still.stalled,
+            silent=self._still.silent,
+            stuck=self._still.stuck,
+            unanswered=self._still.unanswered,
+            resumed=self._still.resumed,
         )
 
     def _publish(self, now: float) -> None:

@@ -199,9 +199,8 @@ class Standstill:
 
     def _last_unanswered(self, paths: PathSamples, now: float) -> Iterator[tuple[str, float]]:
         """Yield the WWID of each LUN that hangs, with the time of the last sign of that."""
-        hanging_disks = {
-            disk for disk, wait in self._waits.items() if wait.reads and wait.last and wait.last.state == b"running"
-        }
+        reading = {disk: wait.last for disk, wait in self._waits.items() if wait.reads}
+        hanging_disks = {disk for disk, last in reading.items() if last and last.state == b"running"}
         if not (hanging_disks or self._unanswered_at):
             return
         for wwid, lun in paths.luns.items():
@@ -254,26 +253,37 @@ class Standstill:
 
     def _waits_of(self, lun: SampledLun, before: Mapping[str, Wait], now: float) -> list[tuple[Pair, Wait, bool]]:
         """Return the connections for which a LUN waits, and whether their drivers have its requests."""
-
-        def wait(device: str, stat: bytes | None) -> Wait | None:
-            if found := standstill.wait(before.get(device), stat, partial(self._file, device), now):
-                self._waits[device], lun.is_busy = found, True
-            return found
-
+        note_wait = partial(self._note_wait, lun, before, now)
         waits = [
-            (each.pair, found) for each in lun.paths if each.pair and (found := wait(each.path.dev, each.content))
+            (path.pair, wait) for path in lun.paths if path.pair and (wait := note_wait(path.path.dev, path.content))
         ]
-        dm, held = lun.map.sysfs, None
+        dm = lun.map.sysfs
+        held = None
         if not isinstance(lun.map, Namespace) and (waits or dm in before or not any(map(_moves, lun.paths))):
             stat = self._file(dm, "stat")
-            held = wait(dm, stat) or self._wait_for_recovery(lun, stat, before.get(dm), now)
+            held = note_wait(dm, stat) or self._wait_for_recovery(lun, stat, before.get(dm), now)
         if not held or (self._file(dm, "dm/suspended") or b"").strip() == b"1":
-            return [(pair, found, True) for pair, found in waits]
+            return [(pair, wait, True) for pair, wait in waits]
+        return self._waits_with_map(lun, held, waits, now)
+
+    def _note_wait(
+        self, lun: SampledLun, before: Mapping[str, Wait], now: float, device: str, stat: bytes | None
+    ) -> Wait | None:
+        """Return the wait of a LUN's path or map, and keep it for the next sample."""
+        if wait := standstill.wait(before.get(device), stat, partial(self._file, device), now):
+            self._waits[device] = wait
+            lun.is_busy = True
+        return wait
+
+    def _waits_with_map(
+        self, lun: SampledLun, held: Wait, waits: Sequence[tuple[Pair, Wait]], now: float
+    ) -> list[tuple[Pair, Wait, bool]]:
+        """Return the result of `_waits_of` for a map that has `held` requests. `waits` are those of its paths."""
         if held.since < now and (changing := self._transitioning(lun)):
             return [(pair, held, False) for pair in changing]
-        if any(found.is_sent for _, found in waits):
+        if any(wait.is_sent for _, wait in waits):
             # a path also counts the sectors of a request that fails, and the map then tries it on the next
-            return [(pair, found._replace(since=min(found.since, held.since)), True) for pair, found in waits]
+            return [(pair, wait._replace(since=min(wait.since, held.since)), True) for pair, wait in waits]
         holders, held = self._holders(lun, held, [pair for pair, _ in waits])
         may_be_sent = held.is_sent and self._has_uncounted_path(lun)
         return [(pair, held, may_be_sent) for pair in holders]
@@ -435,14 +445,21 @@ def _after(
 
     # a path that has only just got the requests may yet complete them
     failing = [*giving_back, *(sampled for sampled in holding if sampled.path.dev in episode.holders)]
+    return _continued(replace(episode, last_request_at=now, holders=holders), failing, bool(giving_back), pauses)
+
+
+def _continued(
+    episode: _Episode, failing: Sequence[SampledPath], has_failed_over: bool, pauses: Mapping[Pair, int | None]
+) -> _Episode:
+    """Return an episode with the paths that are `failing` to complete its requests, as a stall if it is overdue."""
     tried = episode.tried.union(sampled.pair for sampled in failing if sampled.pair)
-    has_failed_over = episode.has_failed_over or bool(giving_back)
+    has_failed_over = has_failed_over or episode.has_failed_over
     pause = max((pauses.get(pair) or 0 for pair in tried), default=0)
-    is_overdue = has_failed_over and now - episode.since >= standstill.stall_seconds(pause)
+    is_overdue = has_failed_over and episode.last_request_at - episode.since >= standstill.stall_seconds(pause)
     # if the controllers are only down, that is the problem to report
     fails_on_usable_path = any(usable(sampled.path) for sampled in failing)
     is_stall = episode.is_stall or (is_overdue and fails_on_usable_path)
-    return _Episode(episode.since, progress, now, holders, tried, has_failed_over, is_stall)
+    return replace(episode, tried=tried, has_failed_over=has_failed_over, is_stall=is_stall)
 
 
 def _progress(sampled: SampledPath, direction: _Direction) -> int:
