@@ -26,7 +26,7 @@ def listing(*events, transport="iscsi", wwid="lun"):
 def reasons(node):
     examined = audit(node)
     (match,) = DEGRADED.find(examined)
-    return [event.kind for event in logged_reasons.with_path_reasons(match, DEGRADED, examined).events]
+    return [event.kind for event in logged_reasons.with_path_reasons(match, DEGRADED, examined).evidence.events]
 
 
 @table(

@@ -110,11 +110,14 @@ def test_a_port_appears_only_under_the_kind_that_explains_it_best():
     damaged = in_minutes("frames-damaged", range(3), **CONNECTION)
     (match,) = matches(with_agents(logging(TIMEOUTS, damaged)))
     assert (match.key, match.subject) == ("frames-damaged", "n1")
-    assert [(event.kind, event.count) for event in match.events] == [("frames-damaged", 3), ("command-timeout", 6)]
+    assert [(event.kind, event.count) for event in match.evidence.events] == [
+        ("frames-damaged", 3),
+        ("command-timeout", 6),
+    ]
 
 
 @pytest.mark.parametrize(("second_target", "is_named"), [("array-a1", True), ("array-a2", False)])
 def test_the_title_blames_a_target_port_only_if_all_messages_name_it(second_target, is_named):
     (match,) = matches(with_agents(logging(TIMEOUTS, replace(TIMEOUTS, device="sdb", target=second_target))))
-    assert ("array-a" in match.title) == is_named
-    assert [event.count for event in match.events] == [12]
+    assert ("array-a" in match.wording.title) == is_named
+    assert [event.count for event in match.evidence.events] == [12]

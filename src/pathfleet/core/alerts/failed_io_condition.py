@@ -60,7 +60,11 @@ def _urgency(problem: Problem) -> tuple[bool, int]:
 
 def details_of(problem: Problem, examined: Examined) -> Details:
     """Return what the alert needs beyond its problem, which has no room for all users."""
-    matches = [match for match in io_failed.find(examined) if match.incident in problem.incidents]
+    matches = [
+        match
+        for match in io_failed.find(examined)
+        if match.failed_io and match.failed_io.incident_id in problem.incidents
+    ]
     evidence = " ".join([*(f"{match.seen}." for match in matches), problem.meaning])
     diagnosis = _diagnosis(examined.incidents_of(problem), matches, examined)
     if problem.severity == "warning":
@@ -73,9 +77,10 @@ def _diagnosis(incidents: Sequence[Incident], matches: Iterable[Match], examined
     """Return the line with the reason of the first incident, or an empty text if that is unknown."""
     if not incidents or not incidents[0].reasons:
         return ""
-    match = next(match for match in matches if match.incident == incidents[0].id)
-    reason = _reason(incidents[0], examined, has_refused=bool(match.arrays))
-    return f"Cause: {match.went_down}, so {reason}" if match.went_down else f"Cause: {reason}"
+    all_details = (match.failed_io for match in matches if match.failed_io)
+    details = next(details for details in all_details if details.incident_id == incidents[0].id)
+    reason = _reason(incidents[0], examined, has_refused=bool(details.arrays))
+    return f"Cause: {details.went_down}, so {reason}" if details.went_down else f"Cause: {reason}"
 
 
 def _reason(incident: Incident, examined: Examined, *, has_refused: bool) -> str:

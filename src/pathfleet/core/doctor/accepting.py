@@ -109,7 +109,7 @@ def plan(
 
 def _acknowledgment(problem: Problem, examined: Examined, until: int | None, reason: str, date: str) -> Plan:
     rule = rule_of(problem.code)
-    needs_date = problem.severity == "error" and rule.events is None
+    needs_date = problem.severity == "error" and problem.code != IO_FAILED
     if until:
         duration = f"until {date} at the latest"
     elif needs_date:
@@ -409,7 +409,7 @@ def _meant(mute: Mute, match: Match, examined: Examined) -> Iterator[Concerned]:
         yield from (Concerned((each.node,), (each.wwid,), "") for each in match.broken)
     elif match.kind == "lun":
         yield Concerned(match.nodes or tuple(examined.nodes), (match.subject,), "")
-    elif match.incident or mute.is_about(match.key or match.subject) or mute.is_about(match.subject):
+    elif match.failed_io or mute.is_about(match.key or match.subject) or mute.is_about(match.subject):
         yield Concerned((*match.nodes, _NONE), (*match.all_luns, _NONE), "")
 
 

@@ -132,8 +132,6 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
         evidence = tuple(sorted({sign for text in texts for sign in rule.marks(text)}))
     if problem.code == IO_FAILED:
         evidence = acknowledging.evidence(problem, examined)
-    elif events := rule.events:
-        evidence = events(examined)
     return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity, evidence=evidence)
 
 

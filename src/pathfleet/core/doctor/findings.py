@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import product
+from itertools import chain, product
 from typing import TYPE_CHECKING, Final, Literal, TypedDict, Unpack
 
 from msgspec import Struct
@@ -20,9 +20,9 @@ from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT, Need, NodeMap
 from pathfleet.core.doctor.problems.examined import Examined as Examined  # noqa: PLC0414 - rules import it from here
 from pathfleet.core.doctor.problems.outputs import Concerned, Finding, Kind, Plugin, listed
-from pathfleet.core.fabric.maintenance.window_status import Planned
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.report import examination
+from pathfleet.core.report.examination import LocalMatch
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.text.remedy import Names, Steps, asked, is_plain, step, verbatim, worded
 from pathfleet.core.text.typed_names import in_order
@@ -59,6 +59,7 @@ USERS = "users"  # its detail names the users of its LUNs
 ON_DEMAND = "on-demand"  # a plug-in that detaches LUNs can be the reason
 COMPARED = "compared"  # only the reports of all its nodes together show it
 AGENT = "agent"  # it is about the agent, so an audit leaves it out for a host whose capture has a trouble
+ALLOWLISTED = "allowlisted"  # a match that a node published ends when its LUN leaves the allowlist
 #: The key of a match whose LUNs are being retired. Its remedy is the same in every cluster.
 RETIRING: Final = "retiring"
 #: The placeholders that a published match can fill. Any other capital word may be an option or a unit.
@@ -77,62 +78,109 @@ FILLED_BY_NODES: Final = (
 )
 
 
-class Match(Struct, frozen=True):
-    """One match of a rule. `subject`: a node, WWID, storage, cause or `cluster`. `seen`: the evidence.
+class MatchEvidence(Struct, frozen=True):
+    """What shows a match, in addition to its sentence `seen`."""
 
-    `names` has values for placeholders of the remedy, such as `DEV`. `mute` is set by rules about several LUNs and
-    about causes. A cause has its own `severity` and `remedy`. `broken`: the cells of a rule about several LUNs.
-    `detail`: its evidence without their number and nodes. `is_planned`: a maintenance window explains it.
-    `luns`: those of a match about something else. Matches with one `key` are one problem. `is_advice`: this match
-    is only advice, although its rule is not. `note`: text that a user typed. `is_repeated`: another problem has the
-    same, so only the findings of the doctor list it. `meaning`: its own, if that of its rule does not fit.
+    #: `seen` without the nodes and the number of LUNs. A problem shows it instead, because its title has these.
+    detail: str = ""
+    #: `seen` without the nodes, if there is no `detail`. A node publishes it once for many LUNs.
+    common: str = ""
+    #: The logged messages that show the match or its reason.
+    events: tuple[LogEvent, ...] = ()
+    #: Routine work can look the same for this long, so the alert waits.
+    ambiguous_seconds: int = 0
+
+
+class Wording(Struct, frozen=True):
+    """The texts in which a match differs from its rule. For an empty one, outputs use that of the rule."""
+
+    title: str = ""
+    meaning: str = ""
+    #: The first step of the remedy, in a few words.
+    action: str = ""
+    #: The remedy, with placeholders.
+    steps: Steps = ()
+    #: The remedy as finished text. `Rule.with_remedy` makes it from the `steps`, if there are any.
+    remedy: str | None = None
+    #: Text that a user typed.
+    note: str = ""
+
+    @property
+    def has_remedy(self) -> bool:
+        """Whether the match has a remedy of its own."""
+        return bool(self.steps or self.remedy)
+
+
+class FailedIoDetails(Struct, frozen=True):
+    """The incident of failed I/O that a match is about."""
+
+    incident_id: str
+    #: The ids of the arrays that have refused its requests.
+    arrays: tuple[str, ...] = ()
+    #: The parts that took all paths, as a clause.
+    went_down: str = ""
+
+
+class Match(Struct, frozen=True):
+    """One thing that a rule has found. Most rules give only the first four fields, with `on_node` or `per_lun`.
+
+    `subject`: a node, WWID, storage, cause or `cluster`. `seen`: the evidence, as a sentence.
     """
 
     kind: Kind
     subject: str
     seen: str
     nodes: tuple[str, ...] = ()
+    #: The values for placeholders of the remedy, such as `DEV`.
     names: Mapping[str, str] = {}
-    mute: Mute | None = None
-    severity: Severity | None = None
-    remedy: str | None = None
-    broken: tuple[Broken, ...] = ()
-    detail: str = ""
-    is_planned: bool = False
-    title: str = ""
-    action: str = ""
-    luns: tuple[str, ...] = ()
+    #: Matches of a rule with the same key are one problem.
     key: str = ""
-    is_advice: bool = False
-    note: str = ""
-    is_repeated: bool = False
-    meaning: str = ""
-    #: Its own remedy. `remedy` is only the text, in which nothing is replaced.
-    steps: Steps = ()
+    evidence: MatchEvidence = MatchEvidence()
+    wording: Wording = Wording()
+
+    # What it affects, besides its subject.
+    luns: tuple[str, ...] = ()
     #: Which LUN it has on which node, unless that is each on each.
     cells: tuple[Concerned, ...] = ()
-    #: `seen` without its nodes, if it has no `detail`. A node publishes that once for many LUNs.
-    common: str = ""
-    #: The messages that show it or its reason.
-    events: tuple[LogEvent, ...] = ()
-    #: Its alert waits at least this long, because routine work can look the same for a while.
-    delay: int = 0
-    #: If it is repeated: the code, subject and nodes of the match that has the row for its fact.
-    row: tuple[str, str, tuple[str, ...]] | None = None
-    #: The id of its incident of failed I/O, and those of the arrays that have refused its requests.
-    incident: str = ""
-    arrays: tuple[str, ...] = ()
-    #: Of failed I/O, the parts that took all paths, as a clause.
-    went_down: str = ""
+    #: The cells of a match that stands for all LUNs with one problem.
+    broken: tuple[Broken, ...] = ()
     #: The cause that is the same problem.
     cause: CauseEntry | None = None
+    failed_io: FailedIoDetails | None = None
+
+    # How much it counts, if its rule does not decide that alone.
+    severity: Severity | None = None
+    is_advice: bool = False
+    #: A maintenance window explains it.
+    is_planned: bool = False
+    #: `Rule.matches` sets it, except for matches of causes and those with `broken` cells.
+    mute: Mute | None = None
+
+    # How it relates to other matches.
+    #: Another problem shows the same fact, so only the findings of the doctor list this match.
+    is_repeated: bool = False
+    #: If it is repeated: the code, subject and nodes of the match that has the row for its fact.
+    row: tuple[str, str, tuple[str, ...]] | None = None
     #: Once it stands for a whole problem, the matches that it joins.
     parts: tuple[Match, ...] = ()
+
+    def with_wording(self, **texts: str | Steps | None) -> Match:
+        """Return a copy in which these fields of its `wording` are replaced."""
+        return replace(self, wording=replace(self.wording, **texts))
+
+    def with_evidence(self, **fields: str | int | tuple[LogEvent, ...]) -> Match:
+        """Return a copy in which these fields of its `evidence` are replaced."""
+        return replace(self, evidence=replace(self.evidence, **fields))
 
     @property
     def all_luns(self) -> tuple[str, ...]:
         """Its `luns`, or those of the cause that it is about."""
         return self.cause.luns if self.cause and self.kind == "cause" else self.luns
+
+    @property
+    def named_luns(self) -> tuple[str, ...]:
+        """Its subject if that is a LUN, or else its `luns`."""
+        return (self.subject,) if self.kind == "lun" else self.luns
 
     @property
     def placeholders(self) -> Names:
@@ -154,7 +202,7 @@ class Match(Struct, frozen=True):
 
     def luns_by_node(self) -> Iterator[tuple[str, Collection[str]]]:
         """Yield its cells as nodes with LUNs. An empty name stands for unknown ones, whose use is unknown too."""
-        luns = (self.subject,) if self.kind == "lun" else self.luns
+        luns = self.named_luns
         if self.broken:
             yield from ((cell.node, (cell.wwid,)) for cell in self.broken)
         elif luns and self.nodes:
@@ -164,9 +212,9 @@ class Match(Struct, frozen=True):
 
     def places(self) -> list[tuple[str, str]]:
         """Return the node and the WWID of each of its cells."""
-        return [(cell.node, cell.wwid) for cell in self.broken] or [
-            *product(self.nodes, self.all_luns or [self.subject])
-        ]
+        if self.broken:
+            return [(cell.node, cell.wwid) for cell in self.broken]
+        return list(product(self.nodes, self.all_luns or [self.subject]))
 
 
 class Rule(Struct, frozen=True):
@@ -191,8 +239,6 @@ class Rule(Struct, frozen=True):
     needs: tuple[Need, ...] = ()
     #: Each node runs it on its own facts, and publishes the matches that name only this node, without their remedies.
     is_local: bool = False
-    #: It is about LUNs of the allowlist, so a match that a node published ends when its LUN leaves that.
-    is_of_allowlist: bool = False
     #: The highest severity outside of the doctor, and the severity in an audit if that differs.
     ceiling: Severity = "error"
     in_audit: Severity | None = None
@@ -212,8 +258,6 @@ class Rule(Struct, frozen=True):
     accepted: Accepted = "mute"
     #: It can end without a repair: by `accept`, `storage retire`, `cluster leave`, or a LUN on demand.
     may_leave: bool = False
-    #: For a problem about past events, which ends by itself. Returns marks that change with each further event.
-    events: Callable[[Examined], tuple[str, ...]] | None = None
     #: Returns a match, also a published or joined one, with the step or `is_repeated` that the whole view calls for.
     adjust: Callable[[Examined, Match], Match] | None = None
     #: The kinds of events that show it.
@@ -226,24 +270,33 @@ class Rule(Struct, frozen=True):
     def guarded(self, match: Match, examined: Examined) -> Match:
         """Return a match with its remedy and action as they are printed: with names and preconditions."""
         remedy = self.remedy_of(match)
-        action = worded([step(match.action or self.action)], match.placeholders)
+        action = worded([step(match.wording.action or self.action)], match.placeholders)
         scope = match.scope(examined)
-        return replace(match, remedy=scope.remedy(remedy), action=scope.action(action, remedy))
+        return match.with_wording(remedy=scope.remedy(remedy), action=scope.action(action, remedy))
 
     def matches(self, examined: Examined) -> Iterator[Match]:
-        """Yield each match with its mute, including those that nodes published."""
+        """Yield each match with its severity, remedy and mute, including those that nodes published."""
         codes = {self.code, *self.muted_with}
-        mutes = [each for each in examined.mutes if each.code in codes]
-        for match in self._found(examined):
-            if self.is_of_allowlist and match.subject not in examined.configuration.wwids:
+        mutes = [mute for mute in examined.mutes if mute.code in codes]
+        needs_allowlist = ALLOWLISTED in self.groups
+        current = list(self.find(examined))
+        for match in chain(current, self._published(current, examined)):
+            if needs_allowlist and match.subject not in examined.configuration.wwids:
                 continue
-            planned = self._as_planned(self.by_harm(match, examined), examined.planned)
-            subject = shortened(match.subject, SUBJECT_LIMIT)
-            found = self.with_remedy(
-                planned if subject == match.subject else replace(planned, subject=subject), examined
-            )
-            covering = (each for each in mutes if self._is_covered(found, each))
-            yield replace(found, mute=found.mute or next(covering, None)) if mutes else found
+            completed = self._completed(match, examined)
+            if mutes and not completed.mute:
+                completed = replace(completed, mute=self._mute_for(completed, mutes))
+            yield completed
+
+    def _completed(self, match: Match, examined: Examined) -> Match:
+        """Return a match with the severity and the remedy that fit the state of the whole cluster."""
+        match = self.by_harm(match, examined)
+        if REBOOT in self.groups and match.subject in examined.planned.nodes:
+            match = replace(match, severity="info", is_planned=True)
+        subject = shortened(match.subject, SUBJECT_LIMIT)
+        if subject != match.subject:
+            match = replace(match, subject=subject)
+        return self.with_remedy(match, examined)
 
     def by_harm(self, match: Match, examined: Examined) -> Match:
         """Return an error as a warning if it does no harm. A cause has been judged already."""
@@ -251,37 +304,50 @@ class Rule(Struct, frozen=True):
             return match
         if examined.is_error(self.error_if, match.luns_by_node()):
             return match
-        return replace(match, severity="warning", meaning=WITHOUT_USER if self.error_if == "outage" else match.meaning)
+        warning = replace(match, severity="warning")
+        return warning.with_wording(meaning=WITHOUT_USER) if self.error_if == "outage" else warning
 
-    def _found(self, examined: Examined) -> Iterator[Match]:
-        found = [*self.find(examined)]
-        yield from found
-        known = {(each.subject, node) for each in found for node in each.nodes}
-        alike: dict[tuple[str, Severity, bool], dict[str, list[str]]] = {}
-        for node, each in examined.published.get(self.code, ()):
-            if each.luns:
-                nodes = alike.setdefault((each.seen, each.severity, each.advice), {})
-                for mark in examination.split(each.luns):
-                    nodes.setdefault(mark, []).append(node)
-            elif (each.subject, node) not in known:
-                names = {key: name for key, name in each.names.items() if key in FILLED_BY_NODES}
-                told = each.kind, each.subject, each.seen, (node,), names
-                yield Match(*told, severity=each.severity, key=each.key, is_advice=each.advice)
-        for (detail, severity, is_advice), nodes in alike.items():  # 1,000 nodes can have the same for all their LUNs
-            for wwid, of in ((wwid, of) for mark, of in nodes.items() for wwid in examined.luns_of([mark])):
-                if new := tuple(node for node in of if (wwid, node) not in known):
-                    seen = f"{detail} on {listed(new)}"
-                    yield Match("lun", wwid, seen, new, severity=severity, detail=detail, is_advice=is_advice)
+    def _published(self, current: Iterable[Match], examined: Examined) -> Iterator[Match]:
+        """Yield the matches that nodes published, unless a `current` one has the same subject and node."""
+        known = {(match.subject, node) for match in current for node in match.nodes}
+        of_many_luns = []
+        for node, local in examined.published.get(self.code, ()):
+            if local.luns:
+                of_many_luns.append((node, local))
+            elif (local.subject, node) not in known:
+                names = {key: name for key, name in local.names.items() if key in FILLED_BY_NODES}
+                yield Match(
+                    local.kind,
+                    local.subject,
+                    local.seen,
+                    (node,),
+                    names,
+                    key=local.key,
+                    severity=local.severity,
+                    is_advice=local.advice,
+                )
+        yield from _one_match_per_lun(of_many_luns, known, examined)
 
-    def _is_covered(self, match: Match, mute: Mute) -> bool:
+    def _mute_for(self, match: Match, mutes: Iterable[Mute]) -> Mute | None:
+        """Return the first mute or acceptance that covers a match."""
         if match.kind == "cause" or match.broken:  # their rules look for mutes
+            return None
+        for mute in mutes:
+            if mute.accepted is None:
+                if mute.covers(mute.code, match.subject, match.nodes) or match.luns == (mute.subject,):
+                    return mute
+            elif self._is_accepted(match, mute):
+                return mute
+        return None
+
+    def _is_accepted(self, match: Match, acceptance: Mute) -> bool:
+        """Return whether an acceptance is about a match, and the match has not become worse since."""
+        names_it = acceptance.is_about(match.key or match.subject) or acceptance.is_about(match.subject)
+        if match.kind != "lun" and not names_it:
             return False
-        if mute.accepted is None:
-            return mute.covers(mute.code, match.subject, match.nodes) or match.luns == (mute.subject,)
-        luns = (match.subject,) if match.kind == "lun" else match.luns
-        is_meant = match.kind == "lun" or mute.is_about(match.key or match.subject) or mute.is_about(match.subject)
-        is_same = not mute.evidence or self.marks(match.seen).issubset(mute.evidence)
-        return is_meant and is_same and mute.accepts(self.shown(match.severity), match.nodes, luns)
+        if acceptance.evidence and not self.marks(match.seen).issubset(acceptance.evidence):
+            return False
+        return acceptance.accepts(self.shown(match.severity), match.nodes, match.named_luns)
 
     def marks(self, seen: str) -> set[str]:
         """Return the checksums that an acceptance needs to cover this evidence."""
@@ -292,55 +358,69 @@ class Rule(Struct, frozen=True):
         """Return the severity of a match outside of the doctor."""
         return max(severity or self.severity, self.ceiling, key=SEVERITIES.index)
 
-    def _as_planned(self, match: Match, planned: Planned) -> Match:
-        """Return a match as `info` if maintenance explains it."""
-        nodes: Collection[str] = planned.nodes if REBOOT in self.groups else ()
-        return replace(match, severity="info", is_planned=True) if match.subject in nodes else match
-
     def with_remedy(self, match: Match, examined: Examined) -> Match:
-        """Return a match with the remedy for an audit, or for NVMe namespaces if it has no other LUNs."""
-        match = self.adjust(examined, match) if self.adjust else match
-        luns = [each.wwid for each in match.broken] or [match.subject]
-        variant = self.for_nvme if self.for_nvme and examined.namespaces.issuperset(luns) else ""
+        """Return a match with the remedy that fits its LUNs and the way in which its nodes are configured."""
+        if self.adjust:
+            match = self.adjust(examined, match)
+        if variant := self._remedy_variant(match, examined):
+            match = match.with_wording(steps=(step(variant),))
+        if len(match.named_luns) == 1 and "MAP" in asked(self.steps(match)):
+            match = _with_map_name(match, examined)
+        if match.wording.steps:
+            match = match.with_wording(remedy=worded(match.wording.steps, match.placeholders))
+        if RESCAN in self.groups and examined.unscanned:
+            match = self._with_rescan(match, examined)
+        return match
+
+    def _remedy_variant(self, match: Match, examined: Examined) -> str:
+        """Return the variant of the rule's remedy that a match needs, or an empty text if it keeps its remedy."""
         if self.without_allowlist and not examined.is_managed and match.key != RETIRING:
             variant = self.without_allowlist
-        if examined.is_managed and not (variant or match.remedy or match.steps):
-            variant = self.if_managed
-        if examined.is_audit and not (match.remedy or match.steps) and (not variant or step(variant).needs_agent):
-            variant = self.without_agent
-        steps = (step(variant),) if variant else match.steps
-        own_luns = (match.subject,) if match.kind == "lun" else match.luns
-        if len(own_luns) == 1 and "MAP" in asked(steps or self.steps(match)):
-            names = {examined.map_name(node, own_luns[0]) for node in match.nodes}
-            match = replace(match, names={**match.names, "MAP": names.pop() if len(names) == 1 else ""})
-        match = replace(match, steps=steps, remedy=worded(steps, match.placeholders)) if steps else match
-        return self._with_rescan(match, examined) if RESCAN in self.groups and examined.unscanned else match
+        elif self.for_nvme and _has_only_namespaces(match, examined):
+            variant = self.for_nvme
+        else:
+            variant = ""
+        if match.wording.has_remedy:
+            return variant
+        if examined.is_managed:
+            return variant or self.if_managed
+        if examined.is_audit and (not variant or step(variant).needs_agent):
+            return self.without_agent
+        return variant
 
     def _with_rescan(self, match: Match, examined: Examined) -> Match:
         """Return a match whose remedy begins with a scan, if that can help. Other LUNs still need the usual one."""
         cells = match.places()
-        short = [node for node, wwid in cells if node in examined.unscanned and wwid in examined.unscanned[node].luns]
-        if not short:
+        unscanned = examined.unscanned
+        helped = [node for node, wwid in cells if node in unscanned and wwid in unscanned[node].luns]
+        if not helped:
             return match
-        is_all = len(short) == len(cells)
-        rest = (step(rescan.MAPPING),) if is_all else (step("If paths are still missing:"), *self.steps(match))
-        steps, action = (*rescan.steps({*short}, examined), *rest), rescan.ACTION if is_all else match.action
-        return replace(match, steps=steps, remedy=worded(steps, match.placeholders), action=action)
+        steps = tuple(rescan.steps(set(helped), examined))
+        if len(helped) == len(cells):
+            steps += (step(rescan.MAPPING),)
+            match = match.with_wording(action=rescan.ACTION)
+        else:
+            steps += (step("If paths are still missing:"), *self.steps(match))
+        return match.with_wording(steps=steps, remedy=worded(steps, match.placeholders))
 
     def titled(self, luns: Sequence[str], nodes: Iterable[str], subject: str = "", seen: str = "") -> str:
         """Return the title for the LUNs with these names."""
-        which, have, are = (
-            (f"LUN {listed(luns)}", "has", "is") if len(luns) == 1 else (f"{len(luns)} LUNs", "have", "are")
-        )
-        return self.title.format(luns=which, have=have, are=are, nodes=listed(nodes), subject=subject, seen=seen)
+        if len(luns) == 1:
+            words = {"luns": f"LUN {listed(luns)}", "have": "has", "are": "is"}
+        else:
+            words = {"luns": f"{len(luns)} LUNs", "have": "have", "are": "are"}
+        return self.title.format(**words, nodes=listed(nodes), subject=subject, seen=seen)
 
     def steps(self, match: Match) -> Steps:
         """Return the remedy of a match: its own, or else that of the rule."""
-        return match.steps or (verbatim(match.remedy) if match.remedy else step(self.remedy),)
+        own = match.wording
+        if own.steps:
+            return own.steps
+        return (verbatim(own.remedy) if own.remedy else step(self.remedy),)
 
     def remedy_of(self, match: Match) -> str:
         """Return the `steps` of a match as a text with its names."""
-        return match.remedy or worded(self.steps(match), match.placeholders)
+        return match.wording.remedy or worded(self.steps(match), match.placeholders)
 
     def finding(self, match: Match, examined: Examined) -> Finding:
         """Return a match as the doctor lists it."""
@@ -351,7 +431,7 @@ class Rule(Struct, frozen=True):
             subject=match.subject,
             nodes=match.nodes,
             seen=shortened(match.seen, _SEEN_LIMIT),
-            meaning=match.meaning or self.meaning,
+            meaning=match.wording.meaning or self.meaning,
             remedy=self.remedy_of(match),
             advice=self.is_advice or match.is_advice,
         )
@@ -361,6 +441,37 @@ class Rule(Struct, frozen=True):
         alias = examined.aliases().get(wwid)
         name = examined.notes.lun_name(wwid)
         return replace(finding, alias=alias and shortened(alias, 128), label=examined.labels.get(wwid), name=name)
+
+
+def _one_match_per_lun(
+    published: Iterable[tuple[str, LocalMatch]], known: Collection[tuple[str, str]], examined: Examined
+) -> Iterator[Match]:
+    """Yield a match for each LUN of the published matches that name many, except for `known` pairs of LUN and node.
+
+    Nodes with the same evidence share a match, because 1,000 nodes can have it for all their LUNs.
+    """
+    alike: dict[tuple[str, Severity, bool], dict[str, list[str]]] = {}
+    for node, local in published:
+        nodes_by_mark = alike.setdefault((local.seen, local.severity, local.advice), {})
+        for mark in examination.split(local.luns):
+            nodes_by_mark.setdefault(mark, []).append(node)
+    for (detail, severity, is_advice), nodes_by_mark in alike.items():
+        evidence = MatchEvidence(detail=detail)
+        for mark, all_nodes in nodes_by_mark.items():
+            for wwid in examined.luns_of([mark]):
+                if nodes := tuple(node for node in all_nodes if (wwid, node) not in known):
+                    seen = f"{detail} on {listed(nodes)}"
+                    yield Match("lun", wwid, seen, nodes, evidence=evidence, severity=severity, is_advice=is_advice)
+
+
+def _has_only_namespaces(match: Match, examined: Examined) -> bool:
+    return examined.namespaces.issuperset([cell.wwid for cell in match.broken] or [match.subject])
+
+
+def _with_map_name(match: Match, examined: Examined) -> Match:
+    """Return the match of one LUN with a value for MAP. That is empty unless all its nodes use the same name."""
+    names = {examined.map_name(node, match.named_luns[0]) for node in match.nodes}
+    return replace(match, names={**match.names, "MAP": names.pop() if len(names) == 1 else ""})
 
 
 class RuleOptions(TypedDict, total=False):
@@ -374,7 +485,6 @@ class RuleOptions(TypedDict, total=False):
     is_advice: bool
     needs: tuple[Need, ...]
     is_local: bool
-    is_of_allowlist: bool
     ceiling: Severity
     milder: str
     in_audit: Severity
@@ -386,7 +496,6 @@ class RuleOptions(TypedDict, total=False):
     harm: str
     accepted: Accepted
     may_leave: bool
-    events: Callable[[Examined], tuple[str, ...]]
     adjust: Callable[[Examined, Match], Match]
     in_log: tuple[str, ...]
     if_managed: str
@@ -408,10 +517,10 @@ def filled(remedy: str, match: Match) -> str:
 
 def by_lun(maps: Iterable[NodeMap]) -> dict[str, list[NodeMap]]:
     """Group maps by WWID."""
-    found: dict[str, list[NodeMap]] = {}
+    maps_by_wwid: dict[str, list[NodeMap]] = {}
     for map_ in maps:
-        found.setdefault(map_.wwid, []).append(map_)
-    return found
+        maps_by_wwid.setdefault(map_.wwid, []).append(map_)
+    return maps_by_wwid
 
 
 def of_lun(wwid: str, maps: Iterable[NodeMap], seen: str) -> Match:
@@ -421,8 +530,10 @@ def of_lun(wwid: str, maps: Iterable[NodeMap], seen: str) -> Match:
 
 def per_lun(maps: Iterable[NodeMap], seen: str) -> Iterator[Match]:
     """Yield a match for each LUN of these maps. The names of its nodes follow `seen`."""
-    for wwid, of in by_lun(maps).items():
-        yield replace(of_lun(wwid, of, f"{seen} on {listed(map_.node for map_ in of)}"), detail=seen)
+    evidence = MatchEvidence(detail=seen)
+    for wwid, lun_maps in by_lun(maps).items():
+        nodes = listed(map_.node for map_ in lun_maps)
+        yield replace(of_lun(wwid, lun_maps, f"{seen} on {nodes}"), evidence=evidence)
 
 
 def on_node(node: str, seen: str) -> Match:

@@ -62,7 +62,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
         if match.nodes == (facts.node,) and match.kind != "cause"
     ]
     mapped = {map_.wwid for map_ in facts.maps or ()}
-    details = {(rule.code, match.subject): match.detail or match.common for rule, match in found}
+    details = {(rule.code, match.subject): match.evidence.detail or match.evidence.common for rule, match in found}
     matches = [*_grouped(matches, mapped, details)]
     new = {(each.code, each.subject) for each in matches}
     earlier = (each for each in (before.matches if before else ()) if not lacks.isdisjoint(each.used))

@@ -57,9 +57,11 @@ def _with_reasons(
             texts.append("Do the same for the other records.")
     steps = tuple(map(verbatim, texts))
     if rest:
-        return replace(match, steps=(*steps, step("For the rest:"), *rest), events=_evidence(logged))
+        return match.with_evidence(events=_evidence(logged)).with_wording(steps=(*steps, step("For the rest:"), *rest))
     best = min((reason for _, reason in logged), key=rank)
-    return replace(match, steps=steps, action=reasons.words_for(best).action, events=_evidence(logged))
+    return match.with_evidence(events=_evidence(logged)).with_wording(
+        steps=steps, action=reasons.words_for(best).action
+    )
 
 
 def _places(logged: Iterable[_Logged]) -> str:
@@ -93,7 +95,7 @@ def _refusals(node: str, records: Iterable[Session], examined: Examined) -> Iter
 def with_login_faults(match: Match, records: Sequence[Session], examined: Examined) -> Match:
     """Return a match about nodes without any session, with the reasons why their logins have failed."""
     logged = [fault for node in match.nodes for fault in _login_faults(node, records, examined)]
-    return _without_sessions(match, match.title, records, logged, examined)
+    return _without_sessions(match, match.wording.title, records, logged, examined)
 
 
 def with_refusals(match: Match, records: Sequence[Session], examined: Examined) -> Match:
@@ -111,8 +113,8 @@ def _without_sessions(
     if not logged:
         return match
     if len(logged) < len(records) * len(match.nodes):
-        return _with_reasons(match, logged, examined, rest=match.steps, has_session=False)
-    titled = replace(match, title=title + _shared_clause(logged))
+        return _with_reasons(match, logged, examined, rest=match.wording.steps, has_session=False)
+    titled = match.with_wording(title=title + _shared_clause(logged))
     return _with_reasons(titled, logged, examined, rest=(), has_session=False)
 
 
@@ -152,16 +154,16 @@ def with_path_reasons(match: Match, rule: Rule, examined: Examined) -> Match:
         is_explained = is_explained and bool(own)
     if not logged:
         return match
-    usual = match.steps or (step(rule.without_agent),)
+    usual = match.wording.steps or (step(rule.without_agent),)
     if not is_explained:
         return _with_reasons(match, list(logged), examined, rest=usual, has_session=True)
     luns = [examined.label(wwid) for wwid in {cell.wwid for cell in match.broken}]
-    match = replace(match, title=rule.titled(luns, match.nodes) + _shared_clause(logged))
+    match = match.with_wording(title=rule.titled(luns, match.nodes) + _shared_clause(logged))
     match = _with_reasons(match, list(logged), examined, rest=(), has_session=True)
     if all(reason.luns for _, reason in logged):
         return match
     doubt = step("The capture does not tie sessions to disks. `iscsiadm -m session -P 3` or `nvme list-subsys` does.")
-    return replace(match, steps=(*match.steps, doubt))
+    return match.with_wording(steps=(*match.wording.steps, doubt))
 
 
 def _session_reasons(node: str, examined: Examined) -> Iterator[Event]:
@@ -204,7 +206,7 @@ def dropping_sessions(examined: Examined) -> Iterator[Match]:
             sessions = listed(dict.fromkeys(portal_of(drops.target) or drops.device for _, drops in logged))
             title = f"iSCSI sessions of {node} are flapping{_shared_clause(logged)}"
             match = Match("node", node, f"{sessions}: each login works, and the session drops again", (node,))
-            yield _with_reasons(replace(match, title=title), logged, examined, rest=(), has_session=True)
+            yield _with_reasons(match.with_wording(title=title), logged, examined, rest=(), has_session=True)
 
 
 def events_about(match: Match, kinds: Sequence[str], examined: Examined) -> tuple[LogEvent, ...]:

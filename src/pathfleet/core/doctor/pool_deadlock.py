@@ -55,6 +55,7 @@ def if_deadlocked(examined: Examined, match: Match) -> Match:
             match,
             seen=f"{match.seen}; multipathd probably waits for the {described(pool)}, whose map has no path",
             names={"MAP": name, "DISK": disks[0], "WWID": wwid},
+        ).with_wording(
             action="once the LUN is back, run `dmsetup message MAP 0 reinstate_path /dev/DISK`",
             steps=(step(_REINSTATE), verbatim(further), step(_IF_GONE), step(_UNTIL_THEN)),
         )

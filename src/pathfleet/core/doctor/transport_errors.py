@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match
+from pathfleet.core.doctor.findings import Examined, Match, MatchEvidence, Wording
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.fabric.model.ids import LUN_KINDS, CauseId, Mode
 from pathfleet.core.fabric.model.naming import device_of
@@ -175,11 +175,9 @@ def _match(kind: str, ports: Sequence[_Port], examined: Examined) -> Match:
         "cluster" if nodes[1:] else nodes[0],
         "; ".join(_counted(port, examined) for port in ports[:MOST_EVENTS]),
         nodes,
-        title=words.title.format(ports=names),
-        action=words.action,
         key=kind,
-        steps=tuple(map(verbatim, steps)),
-        events=tuple(evidence[:MOST_EVENTS]),
+        evidence=MatchEvidence(events=tuple(evidence[:MOST_EVENTS])),
+        wording=Wording(title=words.title.format(ports=names), action=words.action, steps=tuple(map(verbatim, steps))),
     )
 
 

@@ -79,7 +79,7 @@ def test_another_map_or_a_mere_word_needs_none(text):
 
 @pytest.mark.parametrize("make", [step, verbatim])
 def test_a_precondition_changes_only_remedy_and_action(make):
-    match = Match("lun", WWID, "seen", ("a",), steps=(make("Edit it. Then run `multipath -r`."),))
+    match = Match("lun", WWID, "seen", ("a",)).with_wording(steps=(make("Edit it. Then run `multipath -r`."),))
     rule = Rule("made", "warning", "", "", lambda _: iter([match]), action="run `multipath -r`")
     before, during = STATES["healthy"], STATES["stranded"]
     (usual,), (guarded,) = (of_matches(run(state, [rule])[0], state) for state in (before, during))
@@ -110,7 +110,7 @@ def test_no_rule_adds_to_the_files_of_a_managed_node():
     local = "multipath -a", "to /etc/multipath.conf", "` in multipath.conf and"
     assert not [rule.code for rule in RULES if any(words in (rule.if_managed or rule.remedy) for words in local)]
     match = BY_CODE["component-device-in-use"].with_remedy(Match("lun", WWID, "", ("a",)), MANAGED)
-    assert f"`pathfleet config lun add {WWID}`" in match.remedy
+    assert f"`pathfleet config lun add {WWID}`" in match.wording.remedy
 
 
 @pytest.mark.parametrize(
@@ -128,7 +128,7 @@ def test_the_boot_loader_is_that_of_the_distribution(families, programs):
     results = (Examination(VERSION, unmet={"ibm-inquiry-timeout": "20"}, distribution=name) for name in families)
     (match,) = BY_CODE["array-setting-harmful"].matches(cluster(*results))
     known = "update-grub", "grubby", "grub2-mkconfig", "proxmox-boot-tool"
-    assert {program for program in known if program in match.remedy} == programs
+    assert {program for program in known if program in match.wording.remedy} == programs
 
 
 @pytest.mark.parametrize(

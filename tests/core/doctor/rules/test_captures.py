@@ -75,7 +75,7 @@ def test_the_unknown_luns_of_a_capture_that_was_read_in_part_are_named():
 def test_a_stopped_multipathd_is_not_taken_for_a_host_without_luns(kernel_maps, action):
     info = replace(INFO, multipathd="not-running", unchecked_maps=kernel_maps)
     (match,) = captures.no_luns.matches(captured(column(luns={}, fabric=None, info=info)))
-    assert match.action == action
+    assert match.wording.action == action
 
 
 @pytest.mark.parametrize(("device", "severity"), [("sdb", "warning"), ("", "info")])

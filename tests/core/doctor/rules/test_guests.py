@@ -94,7 +94,7 @@ def test_a_full_pool_comes_first():
     users = Users(1, (guest,), states=stuck(guest))
     column = holding("a", thin_pool(), events=[pool_message("thin-pool-full")], users=users)
     (match,) = guest_paused.matches(Examined(NOW, {"a": column}))
-    assert match.remedy.startswith("First repair the thin pool san/pool. On a, run `virsh resume files`.")
+    assert match.wording.remedy.startswith("First repair the thin pool san/pool. On a, run `virsh resume files`.")
 
 
 def test_it_harms_neither_the_lun_nor_its_other_guests():

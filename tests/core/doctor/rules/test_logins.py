@@ -102,7 +102,7 @@ def test_nodes_that_lack_the_same_portal_are_one_problem():
 )
 def test_a_missing_login_has_the_reason_of_its_own_portal(events, reasons):
     (match,) = logins.login_without_session.matches(with_agents(node(LACKING, *events)))
-    assert [event.kind for event in match.events] == reasons
+    assert [event.kind for event in match.evidence.events] == reasons
     assert "-T iqn.x -p 10.2.0.1:3260" in logins.login_without_session.remedy_of(match)
 
 
@@ -122,7 +122,7 @@ REFUSED = failed_login("chap-rejected")
 def test_a_login_is_the_first_step_only_if_it_helps_each_node(n1, n2, logs_in, reasons):
     match = logins.if_not_logged_in(with_agents(n1, n2), FEW_PATHS)
     assert ("--login" in logins.login_without_session.remedy_of(match) and match != FEW_PATHS) == logs_in
-    assert len(match.events) == reasons
+    assert len(match.evidence.events) == reasons
 
 
 NO_ISCSID = Examination(1, (LocalMatch("iscsid-not-running", "warning", "node", "n1", ""),))
@@ -144,7 +144,7 @@ SECOND_DOWN = {"letters": "ud", "sessions": ("up", "down")}
 )
 def test_the_first_step_of_a_failed_port_is_iscsid_if_its_sessions_need_that(n1, port, starts_iscsid):
     down = Match("cause", "array-port:x", "", ("n1",), cause=cause("array-port:x", "lun", ports=(port,)))
-    assert (logins.if_without_iscsid(with_agents(n1), down).action == "start iscsid") == starts_iscsid
+    assert (logins.if_without_iscsid(with_agents(n1), down).wording.action == "start iscsid") == starts_iscsid
 
 
 @table(

@@ -155,16 +155,18 @@ def test_no_first_step_stops_the_node_that_may_have_taken_over(old, new, action,
     columns = {"a": holding("a", mounted(), **old), "b": holding("b", mounted(since=300), **new)}
     examined = Examined(NOW, columns)
     (match,) = rules.two_writers.matches(examined)
-    assert (rules.two_writers.guarded(match, examined).action, match.placeholders["NODE"]) == (action, leaving)
-    assert match.remedy.startswith("First run `mpathpersist --in -k /dev/" if action == ASK else "If a was fenced")
+    assert (rules.two_writers.guarded(match, examined).wording.action, match.placeholders["NODE"]) == (action, leaving)
+    assert match.wording.remedy.startswith(
+        "First run `mpathpersist --in -k /dev/" if action == ASK else "If a was fenced"
+    )
 
 
 @pytest.mark.parametrize(("on_b", "is_safe_to_check"), [([], True), ([mounted(since=300)], False)])
 def test_a_stopped_file_system_is_not_checked_while_another_node_has_it(on_b, is_safe_to_check):
     stopped = holding("a", mounted(), failed_io=failure(STOP, time=NOW - 30, stopped=("/srv",)))
     (match,) = io_failed.matches(Examined(NOW, {"a": stopped, "b": holding("b", *on_b)}))
-    assert ("mount it again" in match.remedy) == is_safe_to_check
-    assert (match.action == "reboot a") != is_safe_to_check
+    assert ("mount it again" in match.wording.remedy) == is_safe_to_check
+    assert (match.wording.action == "reboot a") != is_safe_to_check
 
 
 def test_a_reader_beside_two_writers_does_not_end_the_error_by_leaving():

@@ -164,7 +164,7 @@ def test_a_lun_whose_back_end_fails_needs_no_mapping(text, age, is_mapped):
     cause = cause_of(failing)
     assert cause.remedy.startswith("Check the free space" if is_mapped else "Map it")
     (match,) = BY_CODE["lun-not-served"].matches(Examined(NOW, {"n1": failing}, (cause,)))
-    assert ("storage retire" in match.remedy) != is_mapped
+    assert ("storage retire" in match.wording.remedy) != is_mapped
 
 
 @pytest.mark.parametrize(

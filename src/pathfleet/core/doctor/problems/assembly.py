@@ -106,7 +106,9 @@ def _as_one(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match:
     mute = first.mute if all(each.mute for each in matches) else None
     whole = replace(first, seen=seen, nodes=nodes, severity=_worst(rule, matches), mute=mute)
     if first.kind == "node" and nodes[1:]:
-        return rule.with_remedy(replace(whole, kind="cluster", subject="cluster", remedy=None, steps=()), examined)
+        return rule.with_remedy(
+            replace(whole, kind="cluster", subject="cluster").with_wording(remedy=None, steps=()), examined
+        )
     return whole
 
 
@@ -114,7 +116,7 @@ def _as_cells(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match
     """Return one match that has the LUNs of all as its cells."""
     first = matches[0]
     cells = [
-        Broken(rule.code, each.subject, node, each.detail or each.seen, each.seen)
+        Broken(rule.code, each.subject, node, each.evidence.detail or each.seen, each.seen)
         for each in matches
         for node in each.nodes or examined.nodes
     ]
@@ -123,8 +125,8 @@ def _as_cells(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match
     names = {key: name for key, name in first.names.items() if all(each.names.get(key) == name for each in matches)}
     whole = next(together(cells, examined, first.mute), first)
     whole = replace(whole, severity=_worst(rule, matches), is_advice=first.is_advice, names=names, key=first.key)
-    if all(match.meaning == first.meaning for match in matches):
-        whole = replace(whole, meaning=first.meaning)
+    if all(match.wording.meaning == first.wording.meaning for match in matches):
+        whole = whole.with_wording(meaning=first.wording.meaning)
     return rule.with_remedy(whole, examined)
 
 
@@ -154,7 +156,7 @@ def problem_of(rule: Rule, match: Match, examined: Examined, *, in_doctor: bool 
 
 def for_alerts(rule: Rule, match: Match, examined: Examined) -> ForAlerts:
     """Return what the problem of a `joined` match lacks for an alert about each LUN."""
-    delay = min(part.delay for part in match.parts)
+    delay = min(part.evidence.ambiguous_seconds for part in match.parts)
     return ForAlerts(_reason(match, examined), _names_by_lun(rule, match), _postponed(rule, match, examined), delay)
 
 
@@ -177,21 +179,20 @@ def _in_words(rule: Rule, match: Match, examined: Examined, *, in_doctor: bool) 
     problem = Problem(
         **asdict(finding if in_doctor else replace(finding, severity=severity)),
         id=id_of(rule, match),
-        title=match.title or _title(rule, match, finding.seen, examined),
+        title=match.wording.title or _title(rule, match, finding.seen, examined),
         detail=match.cause.effect if match.cause else _detail(rule, match, cells, examined),
         plugin=plugin,
         cells=cells,
         since=min((cell.since for cell in match.broken if cell.since), default=None),
         mute=match.mute and replace(match.mute, affected=(), evidence=()),
         action=scope.action(_action(rule, match, examined), remedy),
-        note=match.note,
-        events=(match.cause or match).events or _events_of_rule(rule, match, examined),
+        note=match.wording.note,
+        events=(match.cause or match.evidence).events or _events_of_rule(rule, match, examined),
         as_of=as_of,
         silent=rule in (node_not_reporting, report_stale),
-        incidents=(match.incident,) if match.incident else (),
-        arrays=match.arrays,
-        went_down=match.went_down,
     )
+    if io := match.failed_io:
+        problem = replace(problem, incidents=(io.incident_id,), arrays=io.arrays, went_down=io.went_down)
     if cause := match.cause:
         problem = replace(
             problem,
@@ -245,7 +246,7 @@ def _title(rule: Rule, match: Match, seen: str, examined: Examined) -> str:
 
 def _reason(match: Match, examined: Examined) -> str:
     """Return what a rule has seen, with the given names of target ports."""
-    return with_port_names(shortened(match.detail or match.seen, _REASON_LIMIT), examined.notes)
+    return with_port_names(shortened(match.evidence.detail or match.seen, _REASON_LIMIT), examined.notes)
 
 
 def _detail(rule: Rule, match: Match, cells: Sequence[Concerned], examined: Examined) -> str:
@@ -291,8 +292,8 @@ def _events_of_rule(rule: Rule, match: Match, examined: Examined) -> tuple[LogEv
 
 def _action(rule: Rule, match: Match, examined: Examined) -> str:
     if match.cause and match.kind == "cause":
-        return match.action or action_of(match.cause)
-    action = step(match.action or rule.action)
+        return match.wording.action or action_of(match.cause)
+    action = step(match.wording.action or rule.action)
     if action.needs_agent and examined.is_audit:
         return ""
     return worded([action], match.placeholders, for_agent=_first_cell(match))
@@ -300,7 +301,9 @@ def _action(rule: Rule, match: Match, examined: Examined) -> str:
 
 def _remedy(rule: Rule, match: Match, cells: Sequence[Concerned], examined: Examined, *, rests_on_lvm: bool) -> str:
     """Return the remedy of a problem. If it has several LUNs or nodes, commands name the first."""
-    if match.cause and match.kind != "cause" and not match.action:  # with a first step of its own, it knows more
+    if (
+        match.cause and match.kind != "cause" and not match.wording.action
+    ):  # with a first step of its own, it knows more
         return match.cause.remedy
     steps = list(rule.steps(match))
     first_cell = _first_cell(match)
@@ -356,7 +359,7 @@ def share_of(wwid: str, problem: Problem, names: Names, examined: Examined) -> P
     nodes = tuple(sorted({node for block in cells for node in block.nodes}))
     match = rule.guarded(rule.with_remedy(Match("lun", wwid, "", nodes, names), examined), examined)
     reasons = dict.fromkeys(block.reason for block in cells) if rule.is_local else [cells[0].reason]
-    reason = _reason(replace(match, detail="; ".join(reasons)), examined)
+    reason = _reason(match.with_evidence(detail="; ".join(reasons)), examined)
     share = replace(
         problem,
         id=f"{problem.code}:{wwid}",
@@ -365,12 +368,12 @@ def share_of(wwid: str, problem: Problem, names: Names, examined: Examined) -> P
         cells=cells,
         seen=reason,
         detail=reason + _users_clause(rule, cells, examined),
-        action=match.action,
+        action=match.wording.action,
         remedy=rule.remedy_of(match) if len(problem.luns) > 1 else problem.remedy,
     )
     judged = rule.by_harm(match, examined)
     if rule.error_if == "outage" and judged.severity == "warning":  # only other LUNs make the problem an error
-        return replace(share, severity="warning", meaning=judged.meaning or problem.meaning)
+        return replace(share, severity="warning", meaning=judged.wording.meaning or problem.meaning)
     return share
 
 

@@ -107,7 +107,9 @@ def _is_row(match: Match) -> bool:
 def _with_evidence(match: Match, more: str) -> Match:
     if more in match.seen:
         return match
-    return replace(match, seen=f"{match.seen}; {more}", detail=match.detail and f"{match.detail}; {more}")
+    return replace(match, seen=f"{match.seen}; {more}").with_evidence(
+        detail=match.evidence.detail and f"{match.evidence.detail}; {more}"
+    )
 
 
 def _by_row(match: Match, rows: dict[str, int], found: list[_Found]) -> Iterator[Match]:
@@ -125,5 +127,5 @@ def _by_row(match: Match, rows: dict[str, int], found: list[_Found]) -> Iterator
 
 
 def _on_nodes(match: Match, nodes: list[str]) -> Match:
-    seen = f"{match.detail} on {listed(nodes)}" if match.detail else match.seen
+    seen = f"{match.evidence.detail} on {listed(nodes)}" if match.evidence.detail else match.seen
     return replace(match, nodes=tuple(nodes), seen=seen)

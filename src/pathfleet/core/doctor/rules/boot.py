@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.findings import Examined, Match, Wording, rule
 from pathfleet.core.doctor.problems.distribution import rebuild_initramfs, remove_nompath
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.boot import outlook
@@ -56,9 +56,9 @@ def _matches(examined: Examined, code: str, by_hand: str, afterward: str = "", f
             nodes[0] if is_one else "cluster",
             seen,
             tuple(nodes),
-            steps=tuple(steps),
             luns=tuple(sorted(luns)),
             key="" if is_one else f"like-{nodes[0]}",
+            wording=Wording(steps=tuple(steps)),
         )
 
 

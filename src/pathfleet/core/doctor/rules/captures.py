@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import RESCAN, USERS, Examined, Match, Rule, filled, rule
+from pathfleet.core.doctor.findings import RESCAN, USERS, Examined, Match, Rule, Wording, filled, rule
 from pathfleet.core.doctor.problems.examined import Captured, LostPort, OftenFailed
 from pathfleet.core.doctor.problems.outputs import Concerned, listed
 from pathfleet.core.doctor.rules import disks, logins
@@ -48,8 +48,8 @@ _FIND_OPERATION: Final = (
 
 def _on(nodes: tuple[str, ...], seen: str, title: str, key: str, luns: tuple[str, ...] = ()) -> Match:
     if nodes[1:]:
-        return Match("cluster", "cluster", seen, nodes, title=title, key=key, luns=luns)
-    return Match("node", "".join(nodes), seen, nodes, title=title, key=key, luns=luns)
+        return Match("cluster", "cluster", seen, nodes, key=key, luns=luns, wording=Wording(title=title))
+    return Match("node", "".join(nodes), seen, nodes, key=key, luns=luns, wording=Wording(title=title))
 
 
 @rule(
@@ -74,7 +74,9 @@ def capture_unread(examined: Examined) -> Iterator[Match]:
 
 
 def _by_kind(match: Match, kind: str) -> Match:
-    return replace(match, action=_BY_KIND[kind][0], steps=(step(_BY_KIND[kind][1]),)) if kind in _BY_KIND else match
+    return (
+        match.with_wording(action=_BY_KIND[kind][0], steps=(step(_BY_KIND[kind][1]),)) if kind in _BY_KIND else match
+    )
 
 
 class _Unknown(Concerned, frozen=True):
@@ -84,15 +86,18 @@ class _Unknown(Concerned, frozen=True):
 
 
 def _partly_read(match: Match, doubts: Mapping[str, tuple[str, str]]) -> Match:
-    match = replace(match, steps=(step("Capture the node again."),))
+    match = match.with_wording(steps=(step("Capture the node again."),))
     if not doubts:
-        return replace(match, meaning="The rows of the node were read, but it may have further LUNs or other states.")
+        return match.with_wording(
+            meaning="The rows of the node were read, but it may have further LUNs or other states."
+        )
     return replace(
         match,
-        title=broken_luns.luns_unknown.titled([name for name, _ in doubts.values()], match.nodes),
-        meaning="The state of these LUNs is unknown. The other rows of the node were read.",
         seen=listed(f"{why} ({name})" for name, why in doubts.values()),
         cells=(_Unknown(match.nodes, tuple(doubts), "unknown"),),
+    ).with_wording(
+        title=broken_luns.luns_unknown.titled([name for name, _ in doubts.values()], match.nodes),
+        meaning="The state of these LUNs is unknown. The other rows of the node were read.",
     )
 
 
@@ -112,13 +117,15 @@ def no_luns(examined: Examined) -> Iterator[Match]:
         found = _on(nodes, "no capture has a map or a namespace", "No LUN was found", "cluster")
         for reason in (logins.session_without_disks, logins.nvme_without_namespace):
             if idle := next(reason.find(examined), None):
-                found = replace(
-                    found, seen=f"no disk from {idle.seen}", action=reason.action, remedy=filled(reason.remedy, idle)
+                found = replace(found, seen=f"no disk from {idle.seen}").with_wording(
+                    action=reason.action, remedy=filled(reason.remedy, idle)
                 )
         if failed := next(logins.without_any_session(examined), None):
             found = replace(failed, key=found.key)
         if bare := next(disks.disks_without_map.matches(examined), None):
-            found = replace(found, title="No LUN has a map", seen=bare.seen, action=bare.action, remedy=bare.remedy)
+            found = replace(found, seen=bare.seen).with_wording(
+                title="No LUN has a map", action=bare.wording.action, remedy=bare.wording.remedy
+            )
         yield _with_unchecked_maps(examined) or found
 
 
@@ -135,7 +142,9 @@ def _with_unchecked_maps(examined: Examined) -> Match | None:
         return None
     seen = "the kernel has maps, but multipathd does not report their paths"
     match = _on(nodes, seen, "The state of all LUNs is unknown", "cluster")
-    return replace(match, action="capture the node again", steps=(step("Capture NODE again when multipathd works."),))
+    return match.with_wording(
+        action="capture the node again", steps=(step("Capture NODE again when multipathd works."),)
+    )
 
 
 @rule(
@@ -157,10 +166,10 @@ def io_unclear(examined: Examined) -> Iterator[Match]:
         title = f"I/O errors of {listed(devices)} on {node} may have reached a user"
         match = _on((node,), "; ".join(dict.fromkeys(map(_why_unclear, events))), title, node, luns)
         if events[0].kind == UNREAD_ERROR:
-            match = replace(match, action="give the log in another format", steps=(step(kind_of(events[0]).step),))
+            match = match.with_wording(action="give the log in another format", steps=(step(kind_of(events[0]).step),))
         elif all(event.luns and not event.operation for event in events):
-            match = replace(match, action="find out which command failed", steps=(step(_FIND_OPERATION),))
-        yield replace(match, events=tuple(as_evidence(node, event) for event in events[:MOST_EVENTS]))
+            match = match.with_wording(action="find out which command failed", steps=(step(_FIND_OPERATION),))
+        yield match.with_evidence(events=tuple(as_evidence(node, event) for event in events[:MOST_EVENTS]))
 
 
 def _why_unclear(harm: Event) -> str:

@@ -8,7 +8,18 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import ITEMS, REDUNDANCY, RESCAN, USERS, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import (
+    ITEMS,
+    REDUNDANCY,
+    RESCAN,
+    USERS,
+    Examined,
+    Match,
+    MatchEvidence,
+    Wording,
+    on_node,
+    rule,
+)
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.logins import if_login_refused, if_not_logged_in
 from pathfleet.core.fabric.model.graph import Weakness
@@ -53,7 +64,7 @@ def single_point_of_failure(examined: Examined) -> Iterator[Match]:
         first, others = found[0].own_part or found[0].part, {each.part for each in found} - {found[0].part}
         way = "one path" if all(each.paths == 1 for each in found) else "one component each" if others else first
         title = f"{node} reaches {count(len(luns), 'LUN')} only through {way}"
-        match = Match("node", node, _evidence(found, luns, examined), (node,), title=title, luns=luns)
+        match = Match("node", node, _evidence(found, luns, examined), (node,), luns=luns, wording=Wording(title=title))
         yield _after_causes(match, examined)
 
 
@@ -77,7 +88,9 @@ def luns_below_peers(examined: Examined) -> Iterator[Match]:
     for node, luns, found in _by_node(fewer, examined, but=declared):
         title = f"{node} has fewer paths to {count(len(luns), 'LUN')} than other nodes"
         seen, is_usual = _evidence(found, luns, examined), all(each.is_usual for each in found)
-        yield _after_causes(Match("node", node, seen, (node,), title=title, luns=luns, is_advice=is_usual), examined)
+        yield _after_causes(
+            Match("node", node, seen, (node,), luns=luns, is_advice=is_usual, wording=Wording(title=title)), examined
+        )
 
 
 def _after_causes(match: Match, examined: Examined) -> Match:
@@ -88,10 +101,10 @@ def _after_causes(match: Match, examined: Examined) -> Match:
             hit = {wwid for each in cause.cells if node in each.nodes for wwid in each.luns}
             if hit and hit.isdisjoint(match.luns):
                 seen = f"{match.seen}. Likely reason: {cause.title}"
-                return replace(match, seen=seen, action="first repair the component that is down")
+                return replace(match, seen=seen).with_wording(action="first repair the component that is down")
     if faults := examined.last_faults.get(node):
         seen = f"{match.seen}. Likely reason, last reported as down: {listed(faults)}"
-        return replace(match, seen=seen, action="first repair the component that was down")
+        return replace(match, seen=seen).with_wording(action="first repair the component that was down")
     return match
 
 
@@ -149,7 +162,14 @@ def luns_only_on_peers(examined: Examined) -> Iterator[Match]:
             continue
         if luns := tuple(sorted(common.difference(column.maps, column.had))):
             title = f"{node} lacks {count(len(luns), 'LUN')} that other nodes have"
-            yield Match("node", node, f"LUNs: {listed(map(examined.label, luns))}", (node,), title=title, luns=luns)
+            yield Match(
+                "node",
+                node,
+                f"LUNs: {listed(map(examined.label, luns))}",
+                (node,),
+                luns=luns,
+                wording=Wording(title=title),
+            )
 
 
 def _luns_of_most_nodes(examined: Examined) -> set[str]:
@@ -192,7 +212,7 @@ def no_optimized_path(examined: Examined) -> Iterator[Match]:
         nodes = (node for of in values.values() for node in of if wwid not in examined.explained.get(node, ()))
         if whole := tuple(in_order(node for node in nodes if (node, wwid) not in troubled)):
             detail = "all paths are non-optimized"
-            yield Match("lun", wwid, f"{detail} on {listed(whole)}", whole, detail=detail)
+            yield Match("lun", wwid, f"{detail} on {listed(whole)}", whole, evidence=MatchEvidence(detail=detail))
 
 
 @rule(
@@ -243,7 +263,15 @@ def settings_differ(examined: Examined) -> Iterator[Match]:
             if silent := [node for node in concerned if (column := examined.columns.get(node)) and column.doubt]:
                 seen += f". There is no current report of {listed(silent)}, so that value can be out of date"
             title = f"Nodes differ in {key}"
-            yield Match("cluster", "cluster", seen, concerned, title=title, luns=tuple(luns), key=f"{key}:{luns[0]}")
+            yield Match(
+                "cluster",
+                "cluster",
+                seen,
+                concerned,
+                luns=tuple(luns),
+                key=f"{key}:{luns[0]}",
+                wording=Wording(title=title),
+            )
 
 
 class _Port(NamedTuple):

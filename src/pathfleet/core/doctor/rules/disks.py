@@ -12,7 +12,7 @@ from pathfleet.core.config.path_choice import NOMPATH
 from pathfleet.core.config.proxmox import DROP_INS
 from pathfleet.core.config.render import BASELINE_FILE
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import PARTS, RETIRING, Examined, Match, rule
+from pathfleet.core.doctor.findings import PARTS, RETIRING, Examined, Match, MatchEvidence, rule
 from pathfleet.core.doctor.problems.distribution import may_have_mpathconf, remove_nompath
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.disks import Account, Disks
@@ -148,9 +148,9 @@ def _by_reason(examined: Examined, match: Match) -> Match:
     if REMEDIES[match.key] is _ADD and (event := _handler_failure(examined, match.nodes)):
         kind = kind_of(event)
         evidence = (as_evidence(match.nodes[0], event),)
-        return replace(match, action=kind.action, steps=(step(kind.step),), events=evidence)
+        return match.with_evidence(events=evidence).with_wording(action=kind.action, steps=(step(kind.step),))
     action, remedy = _remedy_for(match.key, examined.distribution(match.nodes), is_managed=examined.is_managed)
-    return replace(match, action=action, steps=(step(remedy),))
+    return match.with_wording(action=action, steps=(step(remedy),))
 
 
 def _handler_failure(examined: Examined, nodes: Sequence[str]) -> Event | None:
@@ -170,7 +170,7 @@ def if_retiring(examined: Examined, match: Match) -> Match:
     command = next(commands, None)
     remedy = verbatim(f"To continue the retirement, run `{command}`.") if command else step(_FINISH_RETIRING)
     key = match.key if match.broken else RETIRING
-    return replace(match, key=key, action="finish retiring it", steps=(remedy,))
+    return replace(match, key=key).with_wording(action="finish retiring it", steps=(remedy,))
 
 
 def if_turned_off(examined: Examined, match: Match) -> Match:
@@ -181,7 +181,7 @@ def if_turned_off(examined: Examined, match: Match) -> Match:
     said = step(f"The kernel runs with {' or '.join(sorted(words))}, so multipathd cannot start.")
     action = f"remove {' and '.join(sorted(words))} from the kernel's command line"
     _, remedy = _remedy_for("nompath", examined.distribution(match.nodes))
-    return replace(match, action=action, steps=(said, step(remedy)))
+    return match.with_wording(action=action, steps=(said, step(remedy)))
 
 
 def _outside(disks: Disks, wwid: str) -> Iterator[list[Account]]:
@@ -284,8 +284,10 @@ def if_outside(examined: Examined, match: Match) -> Match:
     if not cells or not all(cell in known for cell in cells):
         return match
     first = known[cells[0]]
-    usual = (step("If paths are still missing:"), *match.steps) if match.steps else ()
-    return replace(match, action=first.action, steps=(verbatim(f"{first.seen}. {first.remedy}"), *usual))
+    usual = (step("If paths are still missing:"), *match.wording.steps) if match.wording.steps else ()
+    return match.with_wording(
+        action=first.wording.action, steps=(verbatim(f"{first.seen}. {first.wording.remedy}"), *usual)
+    )
 
 
 def _unless_it_lost_paths(examined: Examined, match: Match) -> Match:
@@ -314,7 +316,10 @@ def local_disk_in_map(examined: Examined) -> Iterator[Match]:
         maps = [map_ for map_ in facts.maps or () if map_.is_local and map_.wwid not in examined.configuration.wwids]
         policy = Disks(facts).choice.policy if maps else None
         why = "one path to a local or virtual disk" + (f", and find_multipaths is {policy}" if policy else "")
-        yield from (Match("lun", map_.wwid, f"{why} on {shortened(node, 100)}", (node,), common=why) for map_ in maps)
+        yield from (
+            Match("lun", map_.wwid, f"{why} on {shortened(node, 100)}", (node,), evidence=MatchEvidence(common=why))
+            for map_ in maps
+        )
 
 
 def explained(examined: Examined) -> set[tuple[str, str]]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.findings import Examined, FailedIoDetails, Match, MatchEvidence, Wording, rule
 from pathfleet.core.doctor.io_errors.unchecked_users import (
     acknowledged_marks,
     identity,
@@ -157,11 +157,6 @@ def _is_counted_in(recent: FailedIo, unchecked: FailedIo) -> bool:
     return unchecked.end >= recent.end  # a short failure can begin and end during a long one
 
 
-def _marks(examined: Examined) -> tuple[str, ...]:
-    """Return the marks of all open failures."""
-    return tuple(sorted({sign for track in _tracks(examined.io_incidents) for sign in track.marks}))
-
-
 def is_accepted(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
     """Return whether the failures of a node are acknowledged, with or without a date."""
     return is_covered([node_mark(node, serial)], mutes)
@@ -291,7 +286,6 @@ def _utc(time: int) -> datetime:
     action="check their guests and mounts",
     delay=20,
     error_if="failed-io",
-    events=_marks,
 )
 def io_failed(examined: Examined) -> Iterator[Match]:
     for incident in examined.io_incidents:
@@ -303,7 +297,7 @@ def _of_incident(incident: Incident, examined: Examined) -> Match:
     recent = _unaccepted(failed)
     earlier = [failure for failure in failed if not (failure.is_recent or failure.is_accepted)]
     match = _without_words(incident, failed, examined)
-    array = array_in_title(incident, examined) if match.arrays else ""
+    array = array_in_title(incident, examined) if match.failed_io and match.failed_io.arrays else ""
     if not recent:
         shown = earlier or failed
         return _explained(_as_warning(match, shown, array, examined), shown, examined)
@@ -311,7 +305,7 @@ def _of_incident(incident: Incident, examined: Examined) -> Match:
         return _as_error(match, recent, earlier, array, examined)
     error = _explained(_as_logged_error(match, recent, earlier, array, examined), recent, examined)
     if incident.reasons == {_POOL_FULL} and len(incident.arrays) == 1 and not examined.is_audit:
-        return replace(error, title=_of_full_array(incident, recent, examined))
+        return error.with_wording(title=_of_full_array(incident, recent, examined))
     return error
 
 
@@ -321,6 +315,8 @@ def _without_words(incident: Incident, failed: Collection[NodeFailure], examined
     cells = _cells(failed)
     is_refused = any(is_answer(event) for failure in failed for event in failure.io.events)
     pathless = [(failure.node, failure.io) for failure in failed if failure.io.lost_paths]
+    went_down = examined.went_down(pathless) if pathless and examined.went_down else ""
+    details = FailedIoDetails(incident.id, tuple(incident.arrays) if is_refused else (), went_down)
     match = Match(
         "cluster",
         "cluster",
@@ -329,14 +325,14 @@ def _without_words(incident: Incident, failed: Collection[NodeFailure], examined
         mute=_acknowledgment(incident, examined.mutes),
         luns=tuple(sorted({wwid for group in cells for wwid in group.luns})),
         cells=cells,
-        meaning=_OF_LOST_PATHS,
-        incident=incident.id,
-        arrays=tuple(incident.arrays) if is_refused else (),
-        went_down=examined.went_down(pathless) if pathless and examined.went_down else "",
+        failed_io=details,
+        wording=Wording(meaning=_OF_LOST_PATHS),
     )
     if len(examined.io_incidents) == 1:
         return match
-    return replace(match, key=incident.id.removeprefix(f"{IO_FAILED}:"), steps=(step(_REMEDY.format(id=incident.id)),))
+    return replace(match, key=incident.id.removeprefix(f"{IO_FAILED}:")).with_wording(
+        steps=(step(_REMEDY.format(id=incident.id)),)
+    )
 
 
 def _acknowledgment(incident: Incident, mutes: Iterable[Mute]) -> Mute | None:
@@ -424,17 +420,16 @@ def _as_logged_error(
     seen = f"I/O failed on {listed(labels)}, {when}. Check {_names(_joined(recent).items())}"
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
-    return replace(match, title=f"{title}{users}, {when}", seen=seen)
+    return replace(match, seen=seen).with_wording(title=f"{title}{users}, {when}")
 
 
 def _as_warning(match: Match, failed: Collection[NodeFailure], array: str, examined: Examined) -> Match:
     where = f"on {listed(_labels(failed, examined))} " if any(failure.io.events for failure in failed) else ""
     whom = _luns_in_short(_labels(failed, examined)) if _names_no_user(failed, examined) else users_in_short(failed)
     return replace(
-        match,
-        severity="warning",
+        match, severity="warning", seen=f"I/O failed {where}{_to_check_since(failed, examined.now)}"
+    ).with_wording(
         title=_on_array(f"{whom} had I/O errors on {listed(_nodes(failed))}", array),
-        seen=f"I/O failed {where}{_to_check_since(failed, examined.now)}",
         action="" if examined.is_audit else "check, then restart or acknowledge",
     )
 
@@ -460,7 +455,7 @@ def _as_error(
     )
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
-    return replace(match, seen=seen, title=title)
+    return replace(match, seen=seen).with_wording(title=title)
 
 
 @rule(
@@ -486,7 +481,7 @@ def pool_nearly_full(examined: Examined) -> Iterator[Match]:
         f"the array has reported its warning threshold for {listed(map(examined.label, luns))}",
         tuple(in_order({node for node, _ in notices})),
         luns=luns,
-        events=tuple(as_evidence(node, event) for node, event in notices[:MOST_EVENTS]),
+        evidence=MatchEvidence(events=tuple(as_evidence(node, event) for node, event in notices[:MOST_EVENTS])),
     )
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import Examined, Match, Wording, on_node, rule
 from pathfleet.core.doctor.problems.distribution import add_kernel_argument
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.failover import SANLOCK, SANLOCK_TIMES, SBD, LongPause
@@ -138,8 +138,8 @@ def array_setting_harmful(examined: Examined) -> Iterator[Match]:
         wanted = row.wanted if row.wanted.isdecimal() else f'"{row.wanted}"'
         seen = f"{row.setting} is {values}. {row.array} needs {wanted}, or {row.harm} ({row.source})"
         title = f"{row.array} needs {wanted} for {row.setting}"
-        found = Match("cluster", "cluster", seen, nodes, title=title, key=name)
+        found = Match("cluster", "cluster", seen, nodes, key=name, wording=Wording(title=title))
         remedy = (examined.captures is not None and row.without_agent) or row.remedy
         if row.kernel_argument:
             remedy += f" To keep it, {add_kernel_argument(row.kernel_argument, examined.distribution(nodes))}."
-        yield replace(found, steps=(step(remedy),))
+        yield found.with_wording(steps=(step(remedy),))

@@ -16,7 +16,7 @@ from pathfleet.core.config.node_setup import DropIns, Seen
 from pathfleet.core.config.path_choice import Choice
 from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, render
 from pathfleet.core.doctor import traits
-from pathfleet.core.doctor.findings import ITEMS, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import ALLOWLISTED, ITEMS, Examined, Match, on_node, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.disks import REMEDIES
 from pathfleet.core.facts.disks import Disks
@@ -127,7 +127,7 @@ def _if_only_paths(_: Examined, match: Match) -> Match:
     meaning = (
         "A blacklist in a local file hides some paths of a map. multipathd stops using them when it reads the file."
     )
-    return replace(match, title=title, meaning=meaning, action=action, steps=(step(remedy),))
+    return match.with_wording(title=title, meaning=meaning, action=action, steps=(step(remedy),))
 
 
 @rule(
@@ -202,7 +202,7 @@ def _has_group(facts: NodeFacts, map_: MapFacts) -> bool:
     title="{luns} {are} still retired on {nodes}",
     action="add the node to the LUN's `nodes`",
     is_local=True,
-    is_of_allowlist=True,
+    groups=(ALLOWLISTED,),
     needs=("files", "disks"),
     harm="no-map",
     error_if="outage",

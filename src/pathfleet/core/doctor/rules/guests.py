@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from pathfleet.core.doctor.findings import ITEMS, Examined, Match, rule
+from pathfleet.core.doctor.findings import ITEMS, Examined, Match, Wording, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.report.users import DEAD_DISK, GUEST, User, number_of
@@ -130,7 +130,11 @@ def _match(guests: list[StuckGuest], state: str, caution: str, examined: Examine
     seen = listed(f"{guest.name} has been down since {_moment(guest.since)}" for guest in guests)
     title = f"{who} on {listed(nodes)} {state}"
     return Match(
-        "cluster", "cluster", seen, nodes, title=title, action=action_for(guests, examined), steps=tuple(steps)
+        "cluster",
+        "cluster",
+        seen,
+        nodes,
+        wording=Wording(title=title, action=action_for(guests, examined), steps=tuple(steps)),
     )
 
 

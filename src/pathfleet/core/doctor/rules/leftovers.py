@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.findings import Examined, Match, MatchEvidence, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.node_facts import Disk
 from pathfleet.core.report.examination import PHYSICAL_VOLUMES, mark, values_in
@@ -39,7 +39,13 @@ def leftover_map(examined: Examined) -> Iterator[Match]:
                 continue
             # without a declaration it is no sign, because the plug-in for TrueNAS keeps all its LUNs on all nodes
             if examined.notes.is_on_demand(examined.targets(node, wwid)) and not _is_static(wwid, node, examined):
-                yield Match("lun", wwid, f"no known user on {shortened(node, 100)}", (node,), detail="no known user")
+                yield Match(
+                    "lun",
+                    wwid,
+                    f"no known user on {shortened(node, 100)}",
+                    (node,),
+                    evidence=MatchEvidence(detail="no known user"),
+                )
 
 
 def _physical_volumes(node: str, examined: Examined) -> set[str]:

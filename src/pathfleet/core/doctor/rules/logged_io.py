@@ -88,24 +88,25 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     caveats = [_MAY_BE_MORE] if has_requests else []
     repairs = _repairs(reasons, examined, lost_paths=lost_paths)
     prevention = [_QUEUE_LONGER] if lost_paths else []
-    problem_id = match.incident if match.key else ALL_FAILED_IO
+    problem_id = match.failed_io.incident_id if match.failed_io and match.key else ALL_FAILED_IO
     end = [] if examined.is_audit else [f"Finally run `pathfleet accept {shlex.quote(problem_id)} --acknowledge`."]
     checks = list(_checks(failed, stopped, pools))
-    action = match.action or _action(reasons[0].event, is_stopped=bool(stopped), is_suspended=bool(pools))
+    action = match.wording.action or _action(reasons[0].event, is_stopped=bool(stopped), is_suspended=bool(pools))
     columns = examined.columns.values()
     replaced = (node for node, io in failed if io.stopped and is_mounted_elsewhere(node, io.stopped, columns))
     if nodes := listed(dict.fromkeys(replaced)):
         checks = [f"Reboot {nodes}. Do not check or mount a stopped file system while another node has it mounted."]
         action = f"reboot {nodes}"
     steps = dict.fromkeys([*repairs, *caveats, *checks, *end, *prevention])
-    return replace(
-        match,
-        title=f"{match.title}: {first_few(short, _REASONS_IN_TITLE)}",
-        seen=". ".join(filter(None, sentences)),
-        meaning=_OF_REQUESTS if has_requests or lost_paths else _OF_FILE_SYSTEM,
-        action=action,
-        steps=tuple(map(verbatim, steps)),
-        events=_evidence(failed, examined),
+    return (
+        replace(match, seen=". ".join(filter(None, sentences)))
+        .with_evidence(events=_evidence(failed, examined))
+        .with_wording(
+            title=f"{match.wording.title}: {first_few(short, _REASONS_IN_TITLE)}",
+            meaning=_OF_REQUESTS if has_requests or lost_paths else _OF_FILE_SYSTEM,
+            action=action,
+            steps=tuple(map(verbatim, steps)),
+        )
     )
 
 

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, Wording, on_node, rule
 from pathfleet.core.doctor.problems.outputs import Concerned, listed
 from pathfleet.core.facts.boot.facts import ISCSI, Session
 from pathfleet.core.facts.logins import MOST, Pathless, record_commands
@@ -94,19 +94,25 @@ def login_without_session(examined: Examined) -> Iterator[Match]:
             step(_IF_IT_FAILS),
             verbatim(_if_unused(records)),
         )
-        return logged_reasons.with_refusals(replace(match, steps=steps), records, examined)
+        return logged_reasons.with_refusals(match.with_wording(steps=steps), records, examined)
 
     for records, match in _alike(examined, unopened):
         lack = with_steps(records, match)
         if examined.is_audit:  # a portal that refuses the login is not just unused
-            yield replace(lack, is_advice=not lack.events)
+            yield replace(lack, is_advice=not lack.evidence.events)
         else:
             yield replace(lack, is_advice=all(_is_known(node, records, examined) for node in match.nodes))
     for records, stale in _alike(examined, maybe_unused):
         match = with_steps(records, stale)
         title = f"iSCSI portals that may be unused have no session from {listed(match.nodes)}"
-        unused = replace(match, steps=(*match.steps, verbatim(_if_unused(records)))) if match.events else match
-        yield replace(unused, severity="info", title=title, key=f"{match.key or match.subject}:info", is_advice=True)
+        unused = (
+            match.with_wording(steps=(*match.wording.steps, verbatim(_if_unused(records))))
+            if match.evidence.events
+            else match
+        )
+        yield replace(unused, severity="info", key=f"{match.key or match.subject}:info", is_advice=True).with_wording(
+            title=title
+        )
     for place, match in enumerate(without_any_session(examined)):
         is_said_by_no_luns = place == 0 and examined.is_empty_audit
         yield replace(match, is_advice=True, is_repeated=is_said_by_no_luns)
@@ -125,11 +131,9 @@ def without_any_session(examined: Examined) -> Iterator[Match]:
     from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
 
     for records, match in _alike(examined, partial(_all_failed, examined)):
-        failed = replace(
-            match,
+        failed = replace(match, seen=f"no session to {match.seen}").with_wording(
             title=f"No iSCSI login has succeeded on {listed(match.nodes)}",
             meaning="The node has automatic iSCSI node records, but no session and so no LUN.",
-            seen=f"no session to {match.seen}",
             action="log in, and read the error",
             steps=(step("On NODE,"), verbatim(f"run {_logins(records)}."), step(_IF_ALL_FAIL)),
         )
@@ -173,7 +177,7 @@ def if_not_logged_in(examined: Examined, match: Match) -> Match:
     others = " Log in to the missing portals of the other nodes too." if lacking[1:] else ""
     login = verbatim(f"On {listed(match.nodes[:1])}, run {_logins(lacking[0])}.{others}")
     rest = step("If that does not help, check the array and the network.")
-    return if_login_refused(examined, replace(match, action="log in to the missing portals", steps=(login, rest)))
+    return if_login_refused(examined, match.with_wording(action="log in to the missing portals", steps=(login, rest)))
 
 
 def if_login_refused(examined: Examined, match: Match) -> Match:
@@ -213,8 +217,8 @@ def if_without_iscsid(examined: Examined, match: Match) -> Match:
     if not nodes:
         return match
     start = verbatim(f"On {listed(nodes)}, run `systemctl start iscsid`, because no session recovers without it.")
-    steps = (start, step("If paths stay down:"), *match.steps)
-    return replace(match, action=iscsid_not_running.action, steps=steps)
+    steps = (start, step("If paths stay down:"), *match.wording.steps)
+    return match.with_wording(action=iscsid_not_running.action, steps=steps)
 
 
 def _has_failed_session(examined: Examined, node: str, ports: set[str]) -> bool:
@@ -293,5 +297,7 @@ def luns_not_scanned(examined: Examined) -> Iterator[Match]:
         groups = tuple(Concerned(tuple(of), tuple(sorted(wwids)), "luns-not-scanned") for wwids, of in alike.items())
         seen = f"fewer paths to {listed(map(examined.label, luns))} on {listed(nodes)}"
         steps = *rescan.steps(nodes, examined), step(rescan.MAPPING)
-        match = Match("cluster", "cluster", seen, nodes, luns=luns, cells=groups, steps=steps, key="cluster")
+        match = Match(
+            "cluster", "cluster", seen, nodes, luns=luns, cells=groups, key="cluster", wording=Wording(steps=steps)
+        )
         yield match if nodes[1:] else replace(match, kind="node", subject=nodes[0])

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import COMPARED, Examined, Match, rule
+from pathfleet.core.doctor.findings import COMPARED, Examined, Match, Wording, rule
 from pathfleet.core.doctor.rules.captures import apart
 from pathfleet.core.maps.health import Health
 from pathfleet.core.report.examination import KEY_CHECKSUM
@@ -109,8 +109,8 @@ def _of_writers(writers: Sequence[Claim], claims: Sequence[Claim], examined: Exa
         if leaving is not oldest:
             action = f"reboot OLDEST if it was fenced, else {action}"
     match = _conflict(claims, leaving, examined, "is in use on")
-    steps = (step(_REBOOT), step(_CHECK_FILE_SYSTEM)) if leaving.is_stopped else match.steps
-    return replace(match, action=action, names={**match.names, **names}, steps=(step(first_step), *steps))
+    steps = (step(_REBOOT), step(_CHECK_FILE_SYSTEM)) if leaving.is_stopped else match.wording.steps
+    return replace(match, names={**match.names, **names}).with_wording(action=action, steps=(step(first_step), *steps))
 
 
 def _conflict(claims: Sequence[Claim], leaving: Claim, examined: Examined, verb: str) -> Match:
@@ -131,9 +131,8 @@ def _conflict(claims: Sequence[Claim], leaving: Claim, examined: Examined, verb:
         nodes,
         names,
         severity="warning" if time_gap else None,
-        title=f"The {what} {verb} {listed(nodes)}",
         luns=item.luns,
-        steps=tuple(_steps_to_leave(item)),
+        wording=Wording(title=f"The {what} {verb} {listed(nodes)}", steps=tuple(_steps_to_leave(item))),
     )
 
 
@@ -212,9 +211,11 @@ def stale_device(examined: Examined) -> Iterator[Match]:
             node,
             "; ".join(map(_contradiction, of_node[:_MOST_IN_COMMAND])),
             (node,),
-            title=f"{node} {'has' if is_certain else 'may have'} {devices} of {volumes}",
             luns=tuple(sorted({wwid for item in items for wwid in item.luns})),
-            steps=tuple(_steps_to_remove(items, is_certain=is_certain)),
+            wording=Wording(
+                title=f"{node} {'has' if is_certain else 'may have'} {devices} of {volumes}",
+                steps=tuple(_steps_to_remove(items, is_certain=is_certain)),
+            ),
         )
 
 
@@ -262,8 +263,8 @@ def moved_while_open(examined: Examined) -> Iterator[Match]:
             listed(f"{volume_of_dm(device.item.name)} is open on {device.node}" for device in devices),
             tuple(in_order({mover, *users})),
             {"NODE": mover},
-            title=f"pvmove on {mover} is moving data that is in use on {listed(users)}",
             luns=tuple(sorted({wwid for device in devices for wwid in device.item.luns})),
+            wording=Wording(title=f"pvmove on {mover} is moving data that is in use on {listed(users)}"),
         )
 
 
@@ -293,7 +294,7 @@ def volume_active_elsewhere(examined: Examined) -> Iterator[Match]:
             seen,
             nodes,
             {"NODE": first.node, "GROUP": group, "VOLUME": volume.partition("/")[2]},
-            title=f"Volumes of {group} are active on {listed(nodes)} without their guests",
             luns=tuple(sorted({wwid for device in devices for wwid in device.item.luns})),
             key=group,
+            wording=Wording(title=f"Volumes of {group} are active on {listed(nodes)} without their guests"),
         )

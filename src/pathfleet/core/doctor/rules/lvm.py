@@ -112,7 +112,7 @@ def _for_pool(examined: Examined, match: Match) -> Match:
         "`zpool import -d /dev/mapper -d /dev/disk/by-id POOL`. Rebuild the initramfs with multipath in it, so "
         "that the maps exist before the next import."
     )
-    return replace(match, action="import the pool from the map", steps=(remedy,))
+    return match.with_wording(action="import the pool from the map", steps=(remedy,))
 
 
 def _move_to_map(create_map: str) -> str:
@@ -177,7 +177,7 @@ def _reject_paths(family: str = "") -> str:
 
 
 def _for_distribution(examined: Examined, match: Match) -> Match:
-    return replace(match, steps=(step(_reject_paths(examined.distribution(match.nodes))),))
+    return match.with_wording(steps=(step(_reject_paths(examined.distribution(match.nodes))),))
 
 
 @rule(
@@ -319,7 +319,7 @@ def _for_volume(_: Examined, match: Match) -> Match:
     if match.kind == "lun":
         return match
     remedy = _HIDE_FROM_LVM.format('`"r|^/dev/mapper/VOLUME(p[0-9]+)?$|"`', "VOLUME")
-    return replace(match, steps=(step(remedy), step("Do not reject the LUN, which has a group of the host.")))
+    return match.with_wording(steps=(step(remedy), step("Do not reject the LUN, which has a group of the host.")))
 
 
 @rule(

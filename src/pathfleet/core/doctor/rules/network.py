@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import REBOOT, TOGETHER, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import REBOOT, TOGETHER, Examined, Match, Wording, on_node, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.failover import ARP_SETTINGS, StorageNetwork
 from pathfleet.core.report.fabric import DOWN, UP
@@ -93,7 +93,7 @@ def interfaces_share_subnet(examined: Examined) -> Iterator[Match]:
             names = [interface.name for each in unsafe for interface in each.interfaces if interface.arp is not None]
             found = on_node(node, "; ".join(map(_arp_evidence, unsafe)))
             yield (
-                replace(found, steps=(step("On NODE,"), verbatim(_arp_remedy(names))))
+                found.with_wording(steps=(step("On NODE,"), verbatim(_arp_remedy(names))))
                 if all(map(is_plain, names))
                 else found
             )
@@ -153,7 +153,8 @@ def mtu_differs(examined: Examined) -> Iterator[Match]:
             "cluster",
             f"{name}: {seen}",
             tuple(in_order({node for node, _ in odd})),
-            remedy=_mtu_remedy(listed(steps), str(usual), str(usual - headers)),
-            title=f"The MTU differs in {name}",
             key=name,
+            wording=Wording(
+                remedy=_mtu_remedy(listed(steps), str(usual), str(usual - headers)), title=f"The MTU differs in {name}"
+            ),
         )

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, render
 from pathfleet.core.config.releases import release, releases
-from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, MatchEvidence, on_node, rule
 from pathfleet.core.doctor.problems.outputs import OUTDATED, listed
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
@@ -246,7 +246,7 @@ def certificate_expires(examined: Examined) -> Iterator[Match]:
         )
         if of_store:  # the more urgent one
             match = on_node(node, f"its certificate for etcd {of_store}")
-            yield replace(match, steps=(step(f"On NODE, {RENEW}."),))
+            yield match.with_wording(steps=(step(f"On NODE, {RENEW}."),))
         elif of_api:
             may_renew_itself = (info.api_certificate_end or 0) - examined.now >= _RENEWAL_SECONDS
             yield replace(on_node(node, f"it {of_api}"), is_advice=may_renew_itself)
@@ -311,7 +311,7 @@ def change_incomplete(examined: Examined) -> Iterator[Match]:
         match = on_node(node, shortened("; ".join(map(fact, applied.leftovers)), 500))
         if not executor_has_stopped(column):  # or a map may have lost its paths since
             clauses = dict.fromkeys(map(advice, applied.leftovers))
-            match = replace(match, steps=tuple(verbatim(f"On {node}, {clause}.") for clause in clauses))
+            match = match.with_wording(steps=tuple(verbatim(f"On {node}, {clause}.") for clause in clauses))
         yield match
 
 
@@ -330,7 +330,13 @@ def rollout(examined: Examined) -> Iterator[Match]:
     if waiting := tuple(typed_names.in_order(node for node in behind if _awaits_turn(node, examined))):
         reports = [column.published.applied for column in examined.columns.values()]
         done = sum(proves(each, examined.digest) for each in reports if each)
-        yield Match("cluster", "cluster", f"{done} of {done + len(behind)} nodes", waiting, detail=rollout.meaning)
+        yield Match(
+            "cluster",
+            "cluster",
+            f"{done} of {done + len(behind)} nodes",
+            waiting,
+            evidence=MatchEvidence(detail=rollout.meaning),
+        )
 
 
 @rule(
@@ -379,7 +385,7 @@ def journal_unread(examined: Examined) -> Iterator[Match]:
         if not log.lacks_executor:
             yield match
         elif abs(info.time - log.fault_since) > STALE and not _has_executor_problem(column, examined):
-            yield replace(match, steps=(step(executor_not_running.remedy),), action=executor_not_running.action)
+            yield match.with_wording(steps=(step(executor_not_running.remedy),), action=executor_not_running.action)
 
 
 @rule(

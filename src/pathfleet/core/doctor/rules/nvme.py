@@ -136,17 +136,19 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
         if all(each.isprintable() and "`" not in each and len(each) < _COMMAND_LIMIT for each in commands):
             steps = " and ".join(f"`{each}`" for each in commands) + and_more(told.more)
             remedy = f"Repair the connection, then run on {node} {steps}. Add the keys if the array needs any."
-            found = replace(found, remedy=f"{remedy} {_LASTING}{on_purpose}")
+            found = found.with_wording(remedy=f"{remedy} {_LASTING}{on_purpose}")
         if node in on_fc:
             remedy = f"Repair the connection. Only if udev does not connect then, run on {node} {steps}.{on_purpose}"
             title = f"{node} has lost an NVMe/FC controller"
-            found = replace(found, title=title, meaning=ENDED_ON_FC, remedy=remedy, action="repair the connection")
+            found = found.with_wording(title=title, meaning=ENDED_ON_FC, remedy=remedy, action="repair the connection")
         kind = node in planned, node in on_fc
         if (alike := sum((each in planned, each in on_fc) == kind for each in lacking)) > 1:
             key = "planned" if node in planned else "cluster"
-            found = replace(found, key=key, title=f"{alike} nodes need a new NVMe connect")
+            found = replace(found, key=key).with_wording(title=f"{alike} nodes need a new NVMe connect")
             if node in on_fc:
-                found = replace(found, key=f"{key}-fc", title=f"{alike} nodes have lost NVMe/FC controllers")
+                found = replace(found, key=f"{key}-fc").with_wording(
+                    title=f"{alike} nodes have lost NVMe/FC controllers"
+                )
         # the loss of any other controller is also a cause
         yield replace(found, severity="info", is_planned=True) if node in planned else found
 

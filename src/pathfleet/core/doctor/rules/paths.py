@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, rule
+from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, MatchEvidence, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.matrix.causes import RESCAN_EMPTY
 from pathfleet.core.report.fabric import portal_of
@@ -27,7 +27,11 @@ def _matches(node: str, what: str, paths: Mapping[str, Sequence[str]]) -> Iterat
     """Yield a match for each WWID with paths. All have the same evidence, which a node publishes only once."""
     common = f"{what}: {listed(path for of_lun in paths.values() for path in of_lun)}"
     seen = f"{common} on {shortened(node, 100)}"
-    return (Match("lun", wwid, seen, (node,), common=common) for wwid, of_lun in paths.items() if of_lun)
+    return (
+        Match("lun", wwid, seen, (node,), evidence=MatchEvidence(common=common))
+        for wwid, of_lun in paths.items()
+        if of_lun
+    )
 
 
 @rule(

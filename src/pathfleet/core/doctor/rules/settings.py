@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from pathfleet.core.config.language.effective import Resolver, merged, of_node, of_text
 from pathfleet.core.config.proxmox import DROP_INS
 from pathfleet.core.config.render import OUR_FILES
-from pathfleet.core.doctor.findings import ITEMS, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import ITEMS, Examined, Match, MatchEvidence, on_node, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.maps.maps import Model
@@ -43,7 +43,7 @@ def queues_for_ever(examined: Examined) -> Iterator[Match]:
     queued = {wwid for wwid, values in examined.configuration.wwids.items() if values.get("no-path-retry") == "queue"}
     for wwid in sorted(queued):
         match = Match("lun", wwid, "no-path-retry is `queue` in the cluster configuration")
-        yield replace(match, steps=(step(_OF_ONE_LUN),))
+        yield match.with_wording(steps=(step(_OF_ONE_LUN),))
     found: dict[str, list[str]] = {}
     for node, facts in examined.facts.items():
         for map_ in facts.maps or ():
@@ -51,7 +51,7 @@ def queues_for_ever(examined: Examined) -> Iterator[Match]:
                 found.setdefault(map_.wwid, []).append(node)
     for wwid, nodes in found.items():
         common = "its map queues I/O indefinitely"
-        yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), common=common)
+        yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), evidence=MatchEvidence(common=common))
 
 
 @rule(
@@ -76,7 +76,7 @@ def never_queues(examined: Examined) -> Iterator[Match]:
                 nodes_by_lun.setdefault(map_.wwid, []).append(node)
     for wwid, nodes in nodes_by_lun.items():
         common = "no_path_retry is not set"
-        yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), common=common)
+        yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), evidence=MatchEvidence(common=common))
 
 
 @rule(

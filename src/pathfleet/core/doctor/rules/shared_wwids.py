@@ -6,9 +6,17 @@ from collections import defaultdict
 from collections.abc import Iterator
 from itertools import combinations
 
-from msgspec.structs import replace
-
-from pathfleet.core.doctor.findings import COMPARED, FOLLOW_SECONDS, Examined, Match, by_lun, of_lun, per_lun, rule
+from pathfleet.core.doctor.findings import (
+    COMPARED,
+    FOLLOW_SECONDS,
+    Examined,
+    Match,
+    MatchEvidence,
+    by_lun,
+    of_lun,
+    per_lun,
+    rule,
+)
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
@@ -63,7 +71,7 @@ def of_different_maps(examined: Examined) -> Iterator[Match]:
             f"serial number and size differ between {' and '.join(map(listed, answers.values()))}, "
             "which is normal only while a LUN of a stretched pair is being grown"
         )
-        yield replace(of_lun(wwid, maps, seen), delay=FOLLOW_SECONDS)
+        yield of_lun(wwid, maps, seen).with_evidence(ambiguous_seconds=FOLLOW_SECONDS)
 
 
 def _is_of_controller(identity: str, node: str, examined: Examined) -> bool:
@@ -141,7 +149,10 @@ def serial_differs(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         detail = "the serial numbers of paths differ"
         seen = f"{detail} on {shortened(node, 100)}"
-        matches += [Match("lun", wwid, seen, (node,), detail=detail) for wwid in _with_several_serials(facts)]
+        matches += [
+            Match("lun", wwid, seen, (node,), evidence=MatchEvidence(detail=detail))
+            for wwid in _with_several_serials(facts)
+        ]
     duplicates = {match.subject for match in duplicate_wwid.find(examined)} if matches else ()
     return (match for match in matches if match.subject not in duplicates)
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, MatchEvidence, Wording, on_node, rule
 from pathfleet.core.doctor.pool_deadlock import ASKS_POOLS_SINCE, pools_on, release_on
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules.lun_contents import if_silent, pool_names, subject_of
@@ -132,7 +132,7 @@ def _of_pools(
                 f"{seen}, on LUN {listed(map(examined.label, pool.luns))}{users}{if_silent([node], examined)}",
                 (node,),
                 pool_names(pool),
-                title=f"The {described(pool)} {state} on {node}",
                 luns=pool.luns,
-                events=(as_evidence(node, event),),
+                evidence=MatchEvidence(events=(as_evidence(node, event),)),
+                wording=Wording(title=f"The {described(pool)} {state} on {node}"),
             )

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import REBOOT, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import REBOOT, Examined, Match, MatchEvidence, Wording, on_node, rule
 from pathfleet.core.doctor.problems.outputs import NO_TARGET, listed
 from pathfleet.core.report import etcd
 from pathfleet.core.storage.unfinished_work import abandoned
@@ -41,7 +41,14 @@ _UNKNOWN = "Compare `pathfleet config history` with what was intended, and run t
 def alert_route_failing(examined: Examined) -> Iterator[Match]:
     for name, why in examined.failing_routes:
         title = f"Alerts do not reach the notification target {name}"
-        yield Match("cluster", f"route-{name}", f"{name}: {why}", names={"ROUTE": name}, detail=why, title=title)
+        yield Match(
+            "cluster",
+            f"route-{name}",
+            f"{name}: {why}",
+            names={"ROUTE": name},
+            evidence=MatchEvidence(detail=why),
+            wording=Wording(title=title),
+        )
 
 
 @rule(
@@ -55,7 +62,13 @@ def alert_route_failing(examined: Examined) -> Iterator[Match]:
 def alert_route_without_tls(examined: Examined) -> Iterator[Match]:
     for name, why in examined.exposed_routes:
         title = f"The notification target {name} can expose its password"
-        yield Match("cluster", f"route-{name}", f"{name}: {why}", detail=why, title=title)
+        yield Match(
+            "cluster",
+            f"route-{name}",
+            f"{name}: {why}",
+            evidence=MatchEvidence(detail=why),
+            wording=Wording(title=title),
+        )
 
 
 @rule(
@@ -106,8 +119,15 @@ def etcd_member_down(examined: Examined) -> Iterator[Match]:
         working, shown = max(found.voters - len(failed), 0), shortened(name, 100)
         detail = spare(working, found.voters)
         seen, title = f"{shown} {STATES[state]}; {detail}", f"The etcd member {shown} is down"
-        match = Match("cluster", name, seen, names={"MEMBER": name}, detail=detail, title=title)
-        yield match if any(each.is_own for each in told) else replace(match, steps=(step(_OF_ANOTHER),))
+        match = Match(
+            "cluster",
+            name,
+            seen,
+            names={"MEMBER": name},
+            evidence=MatchEvidence(detail=detail),
+            wording=Wording(title=title),
+        )
+        yield match if any(each.is_own for each in told) else match.with_wording(steps=(step(_OF_ANOTHER),))
 
 
 @rule(
@@ -140,7 +160,12 @@ def etcd_nearly_full(examined: Examined) -> Iterator[Match]:
         (each for _, each in _told(examined) if each.percent), key=lambda each: each.percent, default=None
     ):
         remedy = None if found.is_own else f"pathfleet does not change this etcd. To make room, {MAKE_ROOM}."
-        yield Match("cluster", "cluster", f"its file has at least {found.percent}% of the quota", remedy=remedy)
+        yield Match(
+            "cluster",
+            "cluster",
+            f"its file has at least {found.percent}% of the quota",
+            wording=Wording(remedy=remedy),
+        )
 
 
 @rule(
@@ -196,8 +221,10 @@ def work_unfinished(examined: Examined) -> Iterator[Match]:
             "cluster",
             work.key,
             f"{work.title}: {detail}",
-            remedy=f"{first} {last}",
-            detail=detail,
-            title=f"Not finished: {work.title}",
-            action=work.command and f"run `{work.command}`",
+            evidence=MatchEvidence(detail=detail),
+            wording=Wording(
+                remedy=f"{first} {last}",
+                title=f"Not finished: {work.title}",
+                action=work.command and f"run `{work.command}`",
+            ),
         )

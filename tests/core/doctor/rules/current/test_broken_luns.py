@@ -69,7 +69,7 @@ FIRST_IS_DOWN = {"nexuses": ((0, 0, "down"), (0, 1, "up"), (1, 2, "up"), (1, 3, 
 )
 def test_the_admin_is_told_to_wait_only_for_paths_that_are_coming_back(node, waits):
     (match,) = luns_degraded.matches(with_agents(node))
-    assert (match.action == "wait: the paths are coming back") == waits
+    assert (match.wording.action == "wait: the paths are coming back") == waits
 
 
 def queueing(**more):

@@ -98,8 +98,8 @@ def test_what_the_kernel_alone_shows_as_lost(state, is_lost):
 )
 def test_multipathd_is_started_only_once_a_path_can_take_the_queued_io(state, connection_first):
     (match,) = last_report_failed.matches(with_agents(without_multipathd(**state)))
-    assert "start multipathd" in match.action
-    assert match.action.startswith("restore a connection") == connection_first
+    assert "start multipathd" in match.wording.action
+    assert match.wording.action.startswith("restore a connection") == connection_first
 
 
 EVERYWHERE = Expected(everywhere=True)

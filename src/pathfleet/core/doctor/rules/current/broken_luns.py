@@ -20,6 +20,7 @@ from pathfleet.core.doctor.findings import (
     USERS,
     Examined,
     Match,
+    MatchEvidence,
     Rule,
     RuleOptions,
     Severity,
@@ -65,14 +66,14 @@ def _lun_rule(
     def find(examined: Examined) -> Iterator[Match]:
         for match in _matches(code, severity, examined):
             if all(cell.left_out for cell in match.broken):
-                yield replace(match, remedy=_login_remedy(match.broken), action="start multipathd, and log in")
+                yield match.with_wording(remedy=_login_remedy(match.broken), action="start multipathd, and log in")
             elif PATHS in groups and _are_returning(match.broken, examined):
-                yield replace(match, remedy=_RETURNING, action="wait: the paths are coming back")
+                yield match.with_wording(remedy=_RETURNING, action="wait: the paths are coming back")
             elif may_retire and not examined.is_audit:
                 retire = if_gone(((cell.wwid, cell.node) for cell in match.broken), examined)
-                yield replace(match, steps=(step(remedy), *retire))
+                yield match.with_wording(steps=(step(remedy), *retire))
             elif all(cell.faults for cell in match.broken) and not _needs_allowlist(match.broken, examined):
-                yield replace(match, steps=_map_remedy(match.broken))
+                yield match.with_wording(steps=_map_remedy(match.broken))
             else:
                 yield match
 
@@ -119,12 +120,12 @@ def _match(cells: Sequence[Broken], examined: Examined) -> Match:
     nodes = tuple(in_order({cell.node for cell in cells}))
     if len(luns) == 1:
         detail = _first_reasons([shortened(reason) for reason in sorted({cell.reason for cell in cells})])
-        return Match("lun", luns[0], f"on {listed(nodes)}: {detail}", nodes, detail=detail)
+        return Match("lun", luns[0], f"on {listed(nodes)}: {detail}", nodes, evidence=MatchEvidence(detail=detail))
     detail = f"{_shared_reasons(cells)}. LUNs: {listed(map(examined.label, luns))}"
     evidence = f"{len(luns)} LUNs on {listed(nodes)}: {detail}"
     if len(nodes) == 1:
-        return Match("node", nodes[0], evidence, nodes, detail=detail)
-    return Match("cluster", "cluster", evidence, nodes, detail=detail)
+        return Match("node", nodes[0], evidence, nodes, evidence=MatchEvidence(detail=detail))
+    return Match("cluster", "cluster", evidence, nodes, evidence=MatchEvidence(detail=detail))
 
 
 def _shared_reasons(cells: Sequence[Broken]) -> str:
@@ -210,7 +211,7 @@ def _if_maybe_connected(examined: Examined, match: Match) -> Match:
         "connection. If the failed disks are `running` there, check that the array still maps the LUN. Otherwise "
         f"check ports, cables and switches. {REMOVE_DELETED}"
     )
-    return replace(match, action="check the disks' state, then the mapping", steps=(step(remedy),))
+    return match.with_wording(action="check the disks' state, then the mapping", steps=(step(remedy),))
 
 
 def _if_passing_check(examined: Examined, match: Match) -> Match:
@@ -218,20 +219,22 @@ def _if_passing_check(examined: Examined, match: Match) -> Match:
     captures = examined.captures
     if not captures or not all(cell.wwid in captures[cell.node].passing_check for cell in match.broken):
         return _if_maybe_connected(examined, match)
-    return replace(match, action=CHECK_POOL, steps=(step(PASSES_CHECK),))
+    return match.with_wording(action=CHECK_POOL, steps=(step(PASSES_CHECK),))
 
 
 def _if_probably_deleted(examined: Examined, match: Match) -> Match:
     """Return failed LUNs with a look at their mapping first, if they have no disks while their array seems to work."""
     places = match.places()
-    if match.remedy or not all(_is_probably_deleted(examined.columns.get(node), wwid) for node, wwid in places):
+    if match.wording.remedy or not all(
+        _is_probably_deleted(examined.columns.get(node), wwid) for node, wwid in places
+    ):
         return match
     if examined.is_audit:
         removal: Steps = (step("If so, stop what uses it, and flush its map with `multipath -f MAP` on NODE."),)
     else:
         removal = if_gone(((wwid, node) for node, wwid in places), examined)
     steps = (step(_PROBABLY_DELETED), *removal, step("Otherwise check the ports, cables and switches to its array."))
-    return replace(match, action="check for deleted or unmapped LUNs", steps=steps)
+    return match.with_wording(action="check for deleted or unmapped LUNs", steps=steps)
 
 
 def _is_probably_deleted(column: Column | None, wwid: str) -> bool:
@@ -284,13 +287,13 @@ def _if_configured(examined: Examined, match: Match) -> Match:
         expected = examined.expectations.get(wwid)
         if expected and expected.is_declared_on(node):
             expecting_files.add("storage.cfg" if expected.storages else "multipath.cfg")
-    if not expecting_files or examined.is_audit or match.remedy:
+    if not expecting_files or examined.is_audit or match.wording.remedy:
         return match
     if restrictions := _restriction_steps(examined, match):
         expecting_files.discard("storage.cfg")
     change = f"If a node does not need the LUN, leave it out of `nodes` in {' and '.join(sorted(expecting_files))}."
     first = step(f"{_FIND_LUN} {change}" if expecting_files else _FIND_LUN)
-    return replace(match, steps=(first, *restrictions, *_entry_steps(examined, match), *match.steps[1:]))
+    return match.with_wording(steps=(first, *restrictions, *_entry_steps(examined, match), *match.wording.steps[1:]))
 
 
 def _entry_steps(examined: Examined, match: Match) -> Steps:
@@ -332,11 +335,11 @@ def _if_prevented(examined: Examined, match: Match) -> Match:
     remove_obstacle = verbatim(f"LUN {first.match.subject}: {first.match.seen}. {remedy}")
     explained = {cell for obstacle in obstacles for cell in obstacle.cells}
     if missing <= explained:
-        return replace(match, action=first.match.action or first.rule.action, steps=(remove_obstacle,))
+        return match.with_wording(action=first.match.wording.action or first.rule.action, steps=(remove_obstacle,))
     find_disks = luns_missing.steps(match)
-    if examined.is_audit and not match.steps:
+    if examined.is_audit and not match.wording.steps:
         find_disks = (step(luns_missing.without_agent),)
-    return replace(match, steps=(remove_obstacle, step("Where the disks are missing too:"), *find_disks))
+    return match.with_wording(steps=(remove_obstacle, step("Where the disks are missing too:"), *find_disks))
 
 
 luns_missing: Rule = _lun_rule(
@@ -364,7 +367,7 @@ def _with_restrictions(examined: Examined, match: Match) -> Match:
     """Return LUNs that nodes lack with the commands that restrict their storages."""
     if examined.is_audit:  # it may have only some of the nodes
         return match
-    return replace(match, steps=(step(_FIND_LUN), *_restriction_steps(examined, match)))
+    return match.with_wording(steps=(step(_FIND_LUN), *_restriction_steps(examined, match)))
 
 
 def _restriction_steps(examined: Examined, match: Match) -> Steps:
@@ -545,15 +548,15 @@ def _with_writers(examined: Examined, match: Match) -> Match:
         (cell.node, user.kind, user.name) for cell in match.broken for user in examined.writers(cell.node, cell.wwid)
     }
     labels = [examined.label(wwid) for wwid in {cell.wwid for cell in match.broken}]
-    return replace(match, title=f"{luns_read_only_in_use.titled(labels, match.nodes)}: {summary(writers)}")
+    return match.with_wording(title=f"{luns_read_only_in_use.titled(labels, match.nodes)}: {summary(writers)}")
 
 
 def _if_also_namespaces(rule: Rule, examined: Examined, match: Match) -> Match:
     """Add the step for read-only namespaces, which have no map. If there are only such, `for_nvme` replaces all."""
     if examined.namespaces.isdisjoint(cell.wwid for cell in match.broken):
         return match
-    return replace(
-        match, steps=(step(rule.remedy), step(f"For the NVMe namespaces, run {rescan.NAMESPACES} instead."))
+    return match.with_wording(
+        steps=(step(rule.remedy), step(f"For the NVMe namespaces, run {rescan.NAMESPACES} instead."))
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.findings import Examined, Match, MatchEvidence, Wording, rule
 from pathfleet.core.doctor.problems.outputs import Concerned
 from pathfleet.core.fabric.maintenance.window_status import STOP_ACTION, STOP_REMEDY, MaintenanceWindow
 from pathfleet.core.matrix.causes import STORE_TITLE
@@ -67,20 +67,18 @@ def _window_match(window: MaintenanceWindow, examined: Examined, verb: str, prog
         f"window-{window.id}",
         f"{window.subject}: {progress}",
         names={"WINDOW": str(window.id)},
-        title=f"Maintenance of {window.subject} {verb}",
-        detail=progress,
-        note=window.purpose,
+        evidence=MatchEvidence(detail=progress),
+        wording=Wording(title=f"Maintenance of {window.subject} {verb}", note=window.purpose),
     )
     warning = dict(examined.planned.unsafe).get(window.id)
     if not warning:
         return match
-    return replace(
-        match,
-        title=f"{match.title}, and is not safe now",
-        seen=f"{match.seen}. {warning}",
-        detail=f"{progress}. {warning}",
-        action=STOP_ACTION,
-        steps=(step(STOP_REMEDY),),
+    return (
+        replace(match, seen=f"{match.seen}. {warning}")
+        .with_evidence(detail=f"{progress}. {warning}")
+        .with_wording(
+            title=f"{match.wording.title}, and is not safe now", action=STOP_ACTION, steps=(step(STOP_REMEDY),)
+        )
     )
 
 
@@ -109,10 +107,12 @@ def maintenance_outage(examined: Examined) -> Iterator[Match]:
             "cluster",
             f"window-{outage.window}",
             f"{outage.subject}: {outage.text}",
-            title=f"Maintenance of {outage.subject} had an outage",
-            detail=outage.text,
-            remedy=f"Find the cause with `pathfleet history`, and remove it. Then run `{outage.command}`.",
             cells=tuple(Concerned(hit.nodes, hit.luns, hit.kind) for hit in outage.outages),
+            evidence=MatchEvidence(detail=outage.text),
+            wording=Wording(
+                title=f"Maintenance of {outage.subject} had an outage",
+                remedy=f"Find the cause with `pathfleet history`, and remove it. Then run `{outage.command}`.",
+            ),
         )
 
 

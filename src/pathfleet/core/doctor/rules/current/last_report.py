@@ -130,8 +130,7 @@ def _without_daemon(match: Match, column: Column, daemon: Daemon) -> Match:
         remedy = f"First restore a connection to these LUNs. {remedy}"
     if _suspended_in_use(column):
         remedy += " If a map stays suspended, run `dmsetup resume MAP`."
-    return replace(
-        match,
+    return match.with_wording(
         title=f"{SILENCE[daemon].format(column.node)}, and LUNs there are unusable",
         meaning="The node has lost access to LUNs, and its multipathd does not work.",
         action=action,

@@ -6,8 +6,6 @@ from collections.abc import Iterator
 from itertools import product
 from typing import Unpack
 
-from msgspec.structs import replace
-
 from pathfleet.core.doctor.acknowledged_guests import covers_guests
 from pathfleet.core.doctor.findings import (
     ON_DEMAND,
@@ -18,6 +16,7 @@ from pathfleet.core.doctor.findings import (
     Rule,
     RuleOptions,
     Severity,
+    Wording,
 )
 from pathfleet.core.doctor.leaving_steps import RETIRE, if_gone, may_be_deleted
 from pathfleet.core.doctor.mutes import Mute
@@ -46,14 +45,14 @@ def _cause_rule(
                 cause.nodes,
                 mute=_mute_for(cause, code, examined),
                 severity=cause.severity,
-                steps=_remedy(cause, examined, may_retire=may_retire),
                 is_advice=bool(cause.losses) and cause.severity == "info",
                 cause=cause,
+                wording=Wording(steps=_remedy(cause, examined, may_retire=may_retire)),
             )
             if severity == "error" and cause.severity == "warning":
-                match = replace(match, meaning=WITHOUT_USER)
+                match = match.with_wording(meaning=WITHOUT_USER)
             if is_planned_work(cause) and cause.maintenance in dict(examined.planned.unsafe):
-                match = replace(match, action=STOP_ACTION, steps=(verbatim(STOP_REMEDY),))
+                match = match.with_wording(action=STOP_ACTION, steps=(verbatim(STOP_REMEDY),))
             yield match
 
     return Rule(code, severity, meaning, f"{remedy} {RETIRE}" if may_retire else remedy, find, **more)

@@ -50,7 +50,7 @@ def _multipathd(examined: Examined, node: str) -> _Multipathd:
 
 def _for_node(examined: Examined, match: Match) -> Match:
     if not may_have_mpathconf(examined.distribution(match.nodes)):
-        match = replace(match, steps=(step(f"{_START} {NO_RETURN}"),))
+        match = match.with_wording(steps=(step(f"{_START} {NO_RETURN}"),))
     return if_turned_off(examined, match)
 
 
@@ -80,7 +80,7 @@ def daemon_not_running(examined: Examined) -> Iterator[Match]:
             yield replace(match, is_repeated=_never_started(examined, node))
         elif column is None or not column.is_nvme_only:
             match = on_node(node, "multipathd does not run, but no LUN is known to need it")
-            yield replace(match, severity="info", meaning=_NOT_NEEDED)
+            yield replace(match, severity="info").with_wording(meaning=_NOT_NEEDED)
 
 
 def _never_started(examined: Examined, node: str) -> bool:
