@@ -60,7 +60,7 @@ async def test_the_luns_of_storages_and_the_tracks_of_failed_io_stay(data):
     assert storage_luns.decode(file.content)["new"].luns
     assert_whole(storage_luns.FORM.read(file.content), json.loads(file.content))
     failed = published.read(values).failed_io
-    assert len(failed.tracks) > 1
+    assert len(failed.failure_series) > 1
     assert_whole(failed, read(data / "shown.json")["published"]["pve1"]["failed_io"])
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.core.doctor.diagnosis import problems
-from pathfleet.core.doctor.io_errors.unchecked_users import node_mark, track_mark
+from pathfleet.core.doctor.io_errors.unchecked_users import node_mark, series_mark
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.rules.failed_io import open_failures
 from pathfleet.core.report import failed_io
@@ -49,7 +49,7 @@ class Node:
         self._acknowledge(node_mark(self.name, whole.serial), now)
 
     def accept_track(self, _users, now):
-        self._acknowledge(track_mark(self.name, self.failures.published), now)
+        self._acknowledge(series_mark(self.name, self.failures.published), now)
 
     def _acknowledge(self, mark, now):
         self.mutes.append(Mute("io-failed", FOREVER, "", accepted="error", evidence=(mark,)))

@@ -16,7 +16,7 @@ from pathfleet.agent.io_errors.failure_users import FailureUsers
 from pathfleet.agent.io_errors.recent_failure import RecentFailure
 from pathfleet.agent.io_errors.unchecked_users import UncheckedUsers
 from pathfleet.core.doctor.io_errors.reasons import LOST_PATHS, arrays_by_lun, reason_of, reasons_of
-from pathfleet.core.doctor.io_errors.unchecked_users import identity, is_covered, node_mark, track_mark
+from pathfleet.core.doctor.io_errors.unchecked_users import identity, is_covered, node_mark, series_mark
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.logs.failure import failure_of
 from pathfleet.core.logs.lun_errors import LunError
@@ -91,7 +91,7 @@ class Track:
         """Add what an earlier agent published."""
         if not (has_saved_state or self.unchecked.value):
             self.unchecked.value = stored.unchecked
-        self.recent.restore(replace(stored, began=0, tracks=()), now)
+        self.recent.restore(replace(stored, began=0, failure_series=()), now)
 
 
 class Tracks:
@@ -121,7 +121,7 @@ class Tracks:
         newest = replace(tracks[-1], began=0)
         if len(tracks) == 1 and whole in (None, newest):
             return tracks[0]
-        return replace(whole or newest, tracks=tracks)
+        return replace(whole or newest, failure_series=tracks)
 
     def add_loss(self, loss: FailedIo, snapshot: Snapshot, now: int) -> None:
         """Add the I/O that failed for lack of a path."""
@@ -196,10 +196,10 @@ class Tracks:
     def restore(self, stored: FailedIo, now: int, *, has_saved_state: bool) -> None:
         """Add what an earlier agent published."""
         self.whole.restore(stored, now, has_saved_state=has_saved_state)
-        if self._has_saved_tracks and not (stored.tracks or stored.began):  # the value had no room for them
+        if self._has_saved_tracks and not (stored.failure_series or stored.began):  # the value had no room for them
             return
         by_time = {track.began: track for track in self.apart}
-        for value in stored.tracks or [stored]:
+        for value in stored.failure_series or [stored]:
             track = by_time.setdefault(value.began, Track(SavedTrack(value.began), self._users))
             track.restore(value, now, has_saved_state=has_saved_state)
         self.apart = [by_time[began] for began in sorted(by_time)]
@@ -212,7 +212,7 @@ class Tracks:
             return []
         of_whole = node_mark(node, whole.serial)
         values = ((track, track.published) for track in self.apart)
-        apart = [(track, (of_whole, track_mark(node, value))) for track, value in values if value]
+        apart = [(track, (of_whole, series_mark(node, value))) for track, value in values if value]
         return [(self.whole, (of_whole,)), *apart]
 
     def see_mutes(self, node: str, mutes: Collection[Mute], now: int) -> None:

@@ -209,7 +209,7 @@ class Acceptor:
         since = None
         if problem.code == IO_FAILED:
             incidents = (await self._look()).view.examined(now).incidents_of(problem)
-            since = min((track.start for incident in incidents for track in incident.tracks), default=now)
+            since = min((series.start for incident in incidents for series in incident.failure_series), default=now)
         return AdminAction(
             now,
             "acknowledged" if plan.mute else "decommissioned",

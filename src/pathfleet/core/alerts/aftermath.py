@@ -73,8 +73,8 @@ def _failures_since(value: FailedIo | None, start: int, luns: Collection[str] | 
     if value is None:
         return []
     forms = []
-    for track in (value, *value.tracks):
-        forms += [track, *filter(None, [track.last]), *(track.unchecked.failures if track.unchecked else ())]
+    for series in (value, *value.failure_series):
+        forms += [series, *filter(None, [series.last]), *(series.unchecked.failures if series.unchecked else ())]
     failures = []
     for failure in forms:
         users = tuple(user for user in failure.users if luns is None or not user.luns.isdisjoint(luns))

@@ -88,7 +88,7 @@ def _reason(incident: Incident, examined: Examined, *, has_refused: bool) -> str
     meanings = (
         _LOST_PATHS if kind == LOST_PATHS else kind_of(Event(kind)).meaning for kind in sorted(incident.reasons)
     )
-    labels = sorted({examined.label(wwid) for track in incident.tracks for wwid in track.luns})
+    labels = sorted({examined.label(wwid) for series in incident.failure_series for wwid in series.luns})
     luns = f"{'LUNs' if labels[1:] else 'LUN'} {listed(labels)}"
     arrays = f" of array {listed(incident.arrays.values())}" if has_refused else ""
     return f"{' and '.join(meanings)}, for {luns}{arrays}"

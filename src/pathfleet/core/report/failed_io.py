@@ -21,7 +21,7 @@ from pathfleet.core.wire.wire import Content, Count, Time
 
 KEY: Final = "pathfleet-failed-io"
 VERSION: Final = 1
-_TRACKS_VERSION: Final = 1
+_SERIES_VERSION: Final = 1
 #: A failure is an error for this time after the store has it.
 SHOWN_SECONDS: Final = 900
 #: Unchecked users keep the times of this many failures. Earlier ones are joined.
@@ -60,8 +60,8 @@ class FailedIo(Struct, frozen=True):
     `events`: the messages that show it. While errors go on, only they and `until` change. `stopped`: the file systems
     that are still stopped. `lost_paths`: one of the LUNs had no path.
     `has_cluster_stop`: one of the `stopped` is GFS2 or OCFS2.
-    `tracks`: the same failures apart, one for each reason and array. Without any, the value is its own track.
-    `began`: the start of a track, which tells it from the others of its node.
+    `failure_series`: the same failures apart, in one series for each reason and array.
+    `began`: the start of a series, which tells it from the others of its node.
     """
 
     start: int
@@ -77,7 +77,12 @@ class FailedIo(Struct, frozen=True):
     lost_paths: bool = True
     has_cluster_stop: bool = False
     began: int = 0
-    tracks: tuple[FailedIo, ...] = ()
+    failure_series: tuple[FailedIo, ...] = msgspec.field(default=(), name="tracks")
+
+    @property
+    def all_series(self) -> tuple[FailedIo, ...]:
+        """Its `failure_series`. A value without any is its own only series."""
+        return self.failure_series or (self,)
 
     @property
     def luns(self) -> frozenset[str]:
@@ -193,7 +198,7 @@ class _Unchecked(Struct, frozen=True, rename="kebab"):
     alert_closed: bool = False
 
 
-class _Tracks(Struct, frozen=True):
+class _StoredSeries(Struct, frozen=True):
     version: int
     values: tuple[Raw, ...] = ()
 
@@ -209,17 +214,17 @@ class _Value(Struct, frozen=True):
     unchecked: _Unchecked | None = None
     logged: _Logged | None = None
     began: Time = 0
-    tracks: _Tracks | None = None
+    tracks: _StoredSeries | None = None
 
 
 def content(found: FailedIo) -> Content:
-    """Return the content of the key. It has the tracks only if all of them fit."""
+    """Return the content of the key. It has the series only if all of them fit."""
     whole = _content(found)
-    if not found.tracks:
+    if not found.failure_series:
         return whole
-    values = tuple(Raw(msgspec.json.encode(_content(track), order="sorted")) for track in found.tracks)
-    with_tracks = {**whole, "tracks": _Tracks(_TRACKS_VERSION, values)}
-    return with_tracks if len(msgspec.json.encode(with_tracks)) < wire.VALUE_LIMIT - _STAMP_BYTES else whole
+    values = tuple(Raw(msgspec.json.encode(_content(series), order="sorted")) for series in found.failure_series)
+    with_series = {**whole, "tracks": _StoredSeries(_SERIES_VERSION, values)}
+    return with_series if len(msgspec.json.encode(with_series)) < wire.VALUE_LIMIT - _STAMP_BYTES else whole
 
 
 def _content(found: FailedIo) -> dict[str, object]:
@@ -297,10 +302,10 @@ _decoder = msgspec.json.Decoder(_Value)
 def decode(value: bytes) -> FailedIo:
     """Decode the value. Raises Malformed."""
     found = wire.read(_decoder, value, KEY)
-    if found.tracks is None or found.tracks.version != _TRACKS_VERSION:
+    if found.tracks is None or found.tracks.version != _SERIES_VERSION:
         return _decoded(found)
-    tracks = (_decoded(wire.read(_decoder, bytes(track), KEY)) for track in found.tracks.values)
-    return replace(_decoded(found), tracks=tuple(tracks))
+    series = (_decoded(wire.read(_decoder, bytes(raw), KEY)) for raw in found.tracks.values)
+    return replace(_decoded(found), failure_series=tuple(series))
 
 
 def _decoded(found: _Value) -> FailedIo:

@@ -340,7 +340,9 @@ EARLIER, EARLIER_LUN = failure("mail", ERP, NOW - 600), failure("ledger", WEB, N
         pytest.param(replace(OTHER_LUN, cut=3), {}, None, id="users without room"),
         pytest.param(joined(EARLIER, OWN, OTHER_LUN), {}, None, id="between two others"),
         pytest.param(joined(EARLIER, OWN, OTHER_LUN, unchecked=Unchecked("1", (OWN,))), {}, ["shop"], id="unchecked"),
-        pytest.param(joined(EARLIER, OWN, OTHER_LUN, tracks=(EARLIER, OWN, OTHER_LUN)), {}, ["shop"], id="tracks"),
+        pytest.param(
+            joined(EARLIER, OWN, OTHER_LUN, failure_series=(EARLIER, OWN, OTHER_LUN)), {}, ["shop"], id="tracks"
+        ),
     ],
 )
 def test_only_the_failures_of_an_outage_count(value, outage, users):

@@ -11,7 +11,7 @@ ARRAYS = {"bulk": ("array:1", "me5"), "logs": ("array:1", "me5"), "gold": ("arra
 
 
 def failure(lun, kind=None, ago=60):
-    """Return a track with the guest of a LUN. Without a kind of message, its paths were lost."""
+    """Return a series with the guest of a LUN. Without a kind of message, its paths were lost."""
     start, users = NOW - ago, (User(GUEST, f"VM {lun}", frozenset([lun])),)
     events = (Event(kind, "sdb", first=start, last=start + 10, luns=(lun,)),) if kind else ()
     io = FailedIo(start, start + 10, 1, users, events=events, lost_paths=not kind)

@@ -14,7 +14,7 @@ from tests.core.tables import table
 
 FULL = failure("bulk", "pool-full", ago=300)
 PROTECTED = failure("gold", "write-protected")
-TWO = replace(both(FULL, PROTECTED), times=2, until=PROTECTED.until, tracks=(FULL, PROTECTED))
+TWO = replace(both(FULL, PROTECTED), times=2, until=PROTECTED.until, failure_series=(FULL, PROTECTED))
 
 
 def cluster(value, *mutes):

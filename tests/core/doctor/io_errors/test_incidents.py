@@ -21,7 +21,7 @@ from tests.core.doctor.io_errors.failures import ARRAYS, failure
 from tests.core.examined import NOW, column, info
 
 FULL, LOST = failure("bulk", "pool-full", ago=300), failure("gold")
-BOTH = replace(both(FULL, LOST), times=2, until=LOST.until, tracks=(FULL, LOST))
+BOTH = replace(both(FULL, LOST), times=2, until=LOST.until, failure_series=(FULL, LOST))
 
 
 def cluster(*values, release="1.0"):
@@ -118,10 +118,10 @@ def test_failures_of_the_same_second_are_two_outages_however_often_they_are_seen
     ]
 
 
-@pytest.mark.parametrize(("guests", "tracks"), [(10, 2), (500, 0)])
-def test_a_value_has_its_tracks_only_if_all_fit(guests, tracks):
+@pytest.mark.parametrize(("guests", "kept"), [(10, 2), (500, 0)])
+def test_a_value_has_its_series_only_if_all_fit(guests, kept):
     users = tuple(User(GUEST, f"VM {number} (web-server)", frozenset(["bulk"])) for number in range(guests))
-    value = replace(BOTH, users=users, tracks=(replace(FULL, users=users), LOST))
+    value = replace(BOTH, users=users, failure_series=(replace(FULL, users=users), LOST))
     stored = wire.stamp(content(value), NOW)
     assert len(stored) < wire.VALUE_LIMIT
-    assert [track.began for track in decode(stored).tracks] == [FULL.began, LOST.began][:tracks]
+    assert [series.began for series in decode(stored).failure_series] == [FULL.began, LOST.began][:kept]

@@ -1,4 +1,4 @@
-"""Acknowledge one incident of failed I/O, or all. The evidence of the mute has the marks of their tracks."""
+"""Acknowledge one incident of failed I/O, or all. The evidence of the mute has the marks of their series."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ def evidence(problem: Problem, examined: Examined) -> tuple[str, ...]:
 
     Only the acknowledgment of all has the marks of nodes, because these cover all failures of a node.
     """
-    tracks = [track for incident in examined.incidents_of(problem) for track in incident.tracks]
-    if not tracks:
+    all_series = [series for incident in examined.incidents_of(problem) for series in incident.failure_series]
+    if not all_series:
         raise NotFound(f"the problem {problem.short_id} has just changed; `pathfleet status` lists all")
-    marks = {track.mark for track in tracks}
+    marks = {series.mark for series in all_series}
     if problem.id == ALL_FAILED_IO:
-        marks.update(track.node_mark for track in tracks)
+        marks.update(series.node_mark for series in all_series)
     return tuple(sorted(marks))
 
 
@@ -30,8 +30,13 @@ def unacknowledged(mutes: Iterable[Mute], problem: Problem, examined: Examined) 
     """Return the mutes without the acknowledgments of a problem. Those of other incidents stay."""
     if problem.id == ALL_FAILED_IO:
         return [mute for mute in mutes if not _acknowledges_failed_io(mute)]
-    own = {mark for incident in examined.incidents_of(problem) for track in incident.tracks for mark in track.marks}
-    others = {track.mark for incident in examined.io_incidents for track in incident.tracks} - own
+    own = {
+        mark
+        for incident in examined.incidents_of(problem)
+        for series in incident.failure_series
+        for mark in series.marks
+    }
+    others = {series.mark for incident in examined.io_incidents for series in incident.failure_series} - own
     remaining = []
     for mute in mutes:
         if not _acknowledges_failed_io(mute) or own.isdisjoint(mute.evidence):

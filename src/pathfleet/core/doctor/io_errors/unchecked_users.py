@@ -30,9 +30,9 @@ def node_mark(node: str, serial: str) -> str:
     return mark(f"{node} {serial}")
 
 
-def track_mark(node: str, track: FailedIo) -> str:
-    """Return the mark with which an acknowledgment covers one track of a node."""
-    return node_mark(node, f"{track.serial} since {track.began}" if track.began else track.serial)
+def series_mark(node: str, series: FailedIo) -> str:
+    """Return the mark with which an acknowledgment covers one series of a node."""
+    return node_mark(node, f"{series.serial} since {series.began}" if series.began else series.serial)
 
 
 def acknowledged_marks(mutes: Iterable[Mute]) -> set[str]:

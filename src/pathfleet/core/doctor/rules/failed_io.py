@@ -15,7 +15,7 @@ from pathfleet.core.doctor.io_errors.unchecked_users import (
     identity,
     is_covered,
     node_mark,
-    track_mark,
+    series_mark,
     without,
 )
 from pathfleet.core.doctor.mutes import Mute
@@ -32,7 +32,7 @@ from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import and_more, count
 
 if TYPE_CHECKING:
-    from pathfleet.core.doctor.io_errors.incidents import Incident, NodeTrack
+    from pathfleet.core.doctor.io_errors.incidents import Incident, NodeSeries
 
 POOL_NEARLY_FULL: Final = "pool-nearly-full"
 #: An audit ignores older notices of a pool.
@@ -88,7 +88,7 @@ def failures(examined: Examined) -> dict[str, FailedIo]:
     """Return the failures that are still errors, as one for each node."""
     found = {node: each.published.failed_io for node, each in examined.columns.items() if each.published.failed_io}
     shown = (node for node in in_order(found) if found[node].is_shown(examined.now))
-    return {node: replace(found[node], unchecked=None, tracks=()) for node in shown}
+    return {node: replace(found[node], unchecked=None, failure_series=()) for node in shown}
 
 
 def open_failures(examined: Examined) -> list[NodeFailure]:
@@ -103,22 +103,22 @@ def failed_cells(examined: Examined) -> frozenset[tuple[str, str]]:
 
 
 def failures_of(incidents: Iterable[Incident], examined: Examined) -> list[NodeFailure]:
-    """Return the recent failures of some incidents, then the earlier ones. No user of a track is in two."""
+    """Return the recent failures of some incidents, then the earlier ones. No user of a series is in two."""
     signs = acknowledged_marks(examined.mutes)
     recent, earlier = [], []
-    for track in _tracks(incidents):
-        accepted = not signs.isdisjoint(track.marks)
-        if track.recent:
-            known = filter(None, (*track.unchecked, track.recent.last))  # `last` also has restarted users
-            parts = tuple(part for part in known if part.start >= track.recent.start)
-            recent.append(NodeFailure(track.node, track.recent, is_recent=True, is_accepted=accepted, parts=parts))
-        unchecked = _before(track.recent, track.unchecked) if track.recent else track.unchecked
-        earlier += [NodeFailure(track.node, io, is_recent=False, is_accepted=accepted) for io in unchecked]
+    for series in _open_series(incidents):
+        accepted = not signs.isdisjoint(series.marks)
+        if series.recent:
+            known = filter(None, (*series.unchecked, series.recent.last))  # `last` also has restarted users
+            parts = tuple(part for part in known if part.start >= series.recent.start)
+            recent.append(NodeFailure(series.node, series.recent, is_recent=True, is_accepted=accepted, parts=parts))
+        unchecked = _before(series.recent, series.unchecked) if series.recent else series.unchecked
+        earlier += [NodeFailure(series.node, io, is_recent=False, is_accepted=accepted) for io in unchecked]
     return recent + earlier
 
 
-def _tracks(incidents: Iterable[Incident]) -> list[NodeTrack]:
-    return [track for incident in incidents for track in incident.tracks]
+def _open_series(incidents: Iterable[Incident]) -> list[NodeSeries]:
+    return [series for incident in incidents for series in incident.failure_series]
 
 
 def _by_node(failed: Iterable[tuple[str, FailedIo]]) -> dict[str, FailedIo]:
@@ -137,10 +137,13 @@ def _joined(failed: Iterable[NodeFailure]) -> dict[str, FailedIo]:
 def off_clock_failures(examined: Examined) -> dict[str, FailedIo]:
     """Return by node the failures that are recent only by the node's own clock. The error lists them as earlier."""
     recent = failures(examined)
-    tracks = (track for track in _tracks(examined.io_incidents) if track.value.users and track.node not in recent)
-    open_tracks = (track for track in tracks if not is_covered(track.marks, examined.mutes))
-    wholes = {track.node: examined.columns[track.node].published.failed_io for track in open_tracks}
-    return {node: replace(whole, unchecked=None, tracks=()) for node, whole in wholes.items() if whole}
+    off_clock = {}
+    for series in _open_series(examined.io_incidents):
+        if not series.value.users or series.node in recent or is_covered(series.marks, examined.mutes):
+            continue
+        if whole := examined.columns[series.node].published.failed_io:
+            off_clock[series.node] = replace(whole, unchecked=None, failure_series=())
+    return off_clock
 
 
 def _before(recent: FailedIo, unchecked: Iterable[FailedIo]) -> tuple[FailedIo, ...]:
@@ -165,21 +168,21 @@ def is_accepted(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
 def luns_with_errors(node: str, failure: FailedIo | None, mutes: Iterable[Mute], now: float) -> frozenset[str]:
     """Return the LUNs of a node with recent logged errors that are not acknowledged."""
     marked = _marked(node, failure, [mute for mute in mutes if now < mute.until], now)
-    return frozenset[str]().union(*(track.luns for track in marked))
+    return frozenset[str]().union(*(series.luns for series in marked))
 
 
 def marked_failures(columns: Mapping[str, Column], mutes: Collection[Mute], now: float) -> dict[str, FailedIo]:
     """Return by node the failures that have `luns_with_errors`."""
     active = [mute for mute in mutes if now < mute.until]
     published = {node: column.published.failed_io for node, column in columns.items()}
-    return _by_node((node, track) for node, io in published.items() for track in _marked(node, io, active, now))
+    return _by_node((node, series) for node, io in published.items() for series in _marked(node, io, active, now))
 
 
 def _marked(node: str, whole: FailedIo | None, mutes: Collection[Mute], now: float) -> list[FailedIo]:
     if whole is None or is_accepted(node, whole.serial, mutes):
         return []
-    logged = (track for track in whole.tracks or [whole] if track.events and track.is_shown(now))
-    return [track for track in logged if not is_covered([track_mark(node, track)], mutes)]
+    logged = (series for series in whole.all_series if series.events and series.is_shown(now))
+    return [series for series in logged if not is_covered([series_mark(node, series)], mutes)]
 
 
 def at_one_time(found: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
@@ -337,10 +340,10 @@ def _without_words(incident: Incident, failed: Collection[NodeFailure], examined
 
 def _acknowledgment(incident: Incident, mutes: Iterable[Mute]) -> Mute | None:
     # while there are recent failures, only these decide whether the error is muted
-    needed = [track for track in incident.tracks if track.recent] or incident.tracks
+    needed = [series for series in incident.failure_series if series.recent] or incident.failure_series
     for mute in mutes:
         signs = acknowledged_marks([mute])
-        if not any(signs.isdisjoint(track.marks) for track in needed):
+        if not any(signs.isdisjoint(series.marks) for series in needed):
             return mute
     return None
 

@@ -179,8 +179,8 @@ class _Evidence:
         for node, host in self._hosts.items():
             if host.failed_io is None:
                 continue
-            for track in host.failed_io.tracks or (host.failed_io,):
-                for stage in track.stages:
+            for series in host.failed_io.all_series:
+                for stage in series.stages:
                     failure = stage if self._is_in_window(node, stage.start) else stage.last
                     if failure is None or not self._is_in_window(node, failure.start):
                         continue
