@@ -16,7 +16,7 @@ from bench.row import Row
 from bench.scale import answers
 from bench.scale.cluster import LUNS, Cluster, until
 from pathfleet.cluster.alerts.sender import STEP_SECONDS, TURN_SECONDS
-from pathfleet.core.alerts.conditions import DELAYS
+from pathfleet.core.alerts.from_problems import DELAYS
 from pathfleet.core.report import report
 from pathfleet.errors import Torn
 

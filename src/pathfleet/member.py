@@ -46,7 +46,7 @@ from pathfleet.api.server.service import Service
 from pathfleet.api.use.unused import ask_unused
 from pathfleet.cluster.alerts.node_sender import OwnAlerts
 from pathfleet.cluster.alerts.sender import ClusterSender
-from pathfleet.cluster.alerts.store_failure import Outage
+from pathfleet.cluster.alerts.store_failure import StoreFailureAlert
 from pathfleet.cluster.config import drift
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage import lun_list
@@ -220,13 +220,13 @@ class Member:
         """Set up the cluster's alerts and other duties, and the alerts that this node sends without the store."""
         senders = self._holders.senders if self._holders else lambda: None
         deliver = partial(deliver_with, self._executor.do, standby=standby)
-        outage = Outage(
+        store_failure = StoreFailureAlert(
             self._settings.node,
             deliver,
             partial(elsewhere, self._live, self._peers, self._settings.node, senders),
             self._state,
         )
-        self._alerts = ClusterSender(self._store, self._live, deliver, outage, senders=senders)
+        self._alerts = ClusterSender(self._store, self._live, deliver, store_failure, senders=senders)
         steps = ClockSteps(clock_steps.STEP_SECONDS)
         self._alerts.has_clock_stepped = partial(steps.has_stepped_within, clock_steps.NOTED_SECONDS)
         self._own_alerts = OwnAlerts(

@@ -144,7 +144,9 @@ class Cluster:
 
         async def ask() -> Elsewhere:
             others = (node for other, node in self.nodes.items() if other != name and not node.nerves.is_dead)
-            return Elsewhere.of([Elsewhere(not self.is_store_lost, each.alerts.outage.accepted) for each in others])
+            return Elsewhere.of(
+                [Elsewhere(not self.is_store_lost, each.alerts.store_failure.accepted) for each in others]
+            )
 
         if earlier := self.nodes.get(name):
             await earlier.store.__aexit__(None, None, None)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from pathfleet.cluster.alerts.sender import ClusterSender
-from pathfleet.cluster.alerts.store_failure import Ask, Elsewhere, Outage
+from pathfleet.cluster.alerts.store_failure import Ask, Elsewhere, StoreFailureAlert
 from pathfleet.cluster.view.live import Live
 from pathfleet.store import Store
 from pathfleet.system.alerts.deliver import Deliver
@@ -32,8 +32,8 @@ class Alerts(ClusterSender):
         wall_clock: Callable[[], float] = lambda: time.time(),  # noqa: PLW0108
         senders: Callable[[], list[str] | None] = lambda: None,
     ) -> None:
-        outage = Outage(store.node or "", deliver, ask, directory)
-        super().__init__(store, live, deliver, outage, clock=clock, wall_clock=wall_clock, senders=senders)
+        store_failure = StoreFailureAlert(store.node or "", deliver, ask, directory)
+        super().__init__(store, live, deliver, store_failure, clock=clock, wall_clock=wall_clock, senders=senders)
 
     async def step(self) -> None:
         """Send what is due, if it is this node's turn."""
@@ -41,4 +41,4 @@ class Alerts(ClusterSender):
         await super().step()
         if why:
             nodes = sorted({*self.sender_names(), self._store.node or ""})
-            await self.outage.step(why, self._now(()), nodes, self.record)
+            await self.store_failure.step(why, self._now(()), nodes, self.record)

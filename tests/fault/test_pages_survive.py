@@ -30,8 +30,8 @@ offset, real_time = pathlib.Path(sys.argv.pop(1)), time.time
 time.time = lambda: real_time() + int(offset.read_text())
 from pathfleet.core.alerts import state
 state.OVER_SECONDS = 10
-from pathfleet.core.alerts import conditions
-conditions._FINDING_SECONDS = 5
+from pathfleet.core.alerts import from_problems
+from_problems._FINDING_SECONDS = 5
 from pathfleet.agent.report import loop
 loop.POLL_SECONDS = 1.0
 from pathfleet import cli

@@ -4,7 +4,7 @@ import pytest
 
 from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.node_state import OwnState
-from pathfleet.cluster.alerts.store_failure import Outage
+from pathfleet.cluster.alerts.store_failure import StoreFailureAlert
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, message_id
 from pathfleet.core.alerts.routes import Route
@@ -145,5 +145,5 @@ def test_each_reader_migrates_its_record(tmp_path):
     (tmp_path / "outage.json").write_bytes(record.encode(stored))
     of_cluster = record_file.decode(record.encode(stored))
     of_node = OwnState(record=stored).restarted("boot").record
-    of_store_failure = Outage("a", None, None, tmp_path).into(Record())
+    of_store_failure = StoreFailureAlert("a", None, None, tmp_path).added_to(Record())
     assert of_cluster.alerts == of_node.alerts == of_store_failure.alerts == migrated(stored, NOW).alerts

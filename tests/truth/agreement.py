@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from pathfleet.api.metrics.metrics import Cluster, Scrape
 from pathfleet.cli.view.one_line import CRITICAL, OK
 from pathfleet.cli.view.overview import Choice, overview
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.doctor.diagnosis import run
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.maps.maps import Daemon

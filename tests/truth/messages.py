@@ -340,7 +340,7 @@ class Reader:
         for store, alerts in self._senders.values():
             async with store:
                 await alerts.step()
-            has_outage = any(other.outage._since for _, other in self._senders.values())
+            has_outage = any(other.store_failure._since for _, other in self._senders.values())
             if not (alerts.record.messages or has_outage):  # the others would find nothing to do
                 break
         if was_waiting and not self.chat.waiting:  # the state of the route is a problem itself
@@ -370,7 +370,7 @@ class Reader:
     async def _elsewhere(self):
         """Reply as the APIs of the agents do."""
         works = self._cluster.live.outage is None
-        return Elsewhere.of([Elsewhere(works, alerts.outage.accepted) for _, alerts in self._senders.values()])
+        return Elsewhere.of([Elsewhere(works, alerts.store_failure.accepted) for _, alerts in self._senders.values()])
 
     async def follow_files(self):
         """Let all nodes read the routes and the record. Real ones do so at each change."""

@@ -22,7 +22,7 @@ from msgspec.structs import asdict, replace
 from pathfleet.api.client.client import Client
 from pathfleet.api.metrics.metrics import Cluster, Scrape
 from pathfleet.cli.client.peers import Peers
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.snapshot import Snapshot

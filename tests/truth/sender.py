@@ -5,7 +5,7 @@ import time
 from msgspec.structs import replace
 
 from pathfleet.cluster.alerts.conditions import Conditions
-from pathfleet.core.alerts.conditions import heir
+from pathfleet.core.alerts.conditions import superseded_by
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
@@ -20,7 +20,7 @@ FAILS, QUEUES, RUNS_OUT = (f"[defaults]\nno_path_retry = {each}" for each in ('"
 
 def now(site):
     found, successor = Conditions(site.live).current(), site.live.fabric.successor
-    return Now(int(time.time()), found, MAIL, frozenset(), lambda former: heir(former, found, successor))
+    return Now(int(time.time()), found, MAIL, frozenset(), lambda former: superseded_by(former, found, successor))
 
 
 def users_on(node, luns, instance="first"):

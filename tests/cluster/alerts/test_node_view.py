@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.cluster.alerts.node_view import OwnView, Sighting
+from pathfleet.cluster.alerts.node_view import OwnImpact, OwnView
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import Record, RouteState
@@ -20,7 +20,7 @@ LOST = replace(UNUSED, impact=Impact(frozenset(), USERS, USERS))
 
 def sighting(condition=LOST, lasted=0, **more):
     """Return an impact that began at second 1000."""
-    return Sighting(condition, 1000, 1000 + lasted, 1000, 1000, **more)
+    return OwnImpact(condition, 1000, 1000 + lasted, 1000, 1000, **more)
 
 
 def announced(waiting=(), failing=()):

@@ -445,4 +445,4 @@ async def test_a_route_that_is_removed_while_the_store_fails_holds_back_no_other
     await node.write(routes.FILE, routes.encode({"mail": Route("test://mail")}))
 
     assert await steps(node, 120) == 1
-    assert node.alerts.outage.accepted == ("mail",)
+    assert node.alerts.store_failure.accepted == ("mail",)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster.alerts.store_failure import OUTAGE_SECONDS, TURN_SECONDS, Elsewhere, Outage
+from pathfleet.cluster.alerts.store_failure import OUTAGE_SECONDS, TURN_SECONDS, Elsewhere, StoreFailureAlert
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.overview import entries
 from pathfleet.core.alerts.record import Message, Record, RouteState
@@ -30,7 +30,7 @@ class San:
         self.sent: list[tuple[str, str, str]] = []
         self.down = ""
         self.seconds = 0
-        self.nodes: dict[str, Outage] = {}
+        self.nodes: dict[str, StoreFailureAlert] = {}
         for name in NODES:
             self.boot(name)
 
@@ -47,7 +47,7 @@ class San:
 
         directory = self.directory / name
         directory.mkdir(exist_ok=True)
-        self.nodes[name] = Outage(name, deliver, ask, directory)
+        self.nodes[name] = StoreFailureAlert(name, deliver, ask, directory)
 
     async def until(self, end: int) -> None:
         """Follow the failure on all nodes until this second."""
@@ -58,8 +58,8 @@ class San:
 
     async def messages(self, name: str) -> list[tuple[str, tuple[str, ...]]]:
         """Return the titles of what a node writes to the record after the store is back, with their routes."""
-        await self.nodes[name].compare(2000)
-        back = follow(self.nodes[name].into(Record()), Now(2000, (), ROUTES))
+        await self.nodes[name].learn_from_others(2000)
+        back = follow(self.nodes[name].added_to(Record()), Now(2000, (), ROUTES))
         end = follow(back, Now(2000 + OVER_SECONDS, (), ROUTES))
         return [(each.title, each.to) for each in end.messages]
 
@@ -94,7 +94,7 @@ async def test_if_the_reporting_node_is_gone_the_message_is_repeated_with_its_id
     await san.until(FIRST_TURN)
     del san.nodes["a"]
     assert await san.messages("b") == [(TITLE, ("mail", "hook")), END]
-    (repeated,) = san.nodes["b"].into(Record()).messages
+    (repeated,) = san.nodes["b"].added_to(Record()).messages
     assert {name for _, _, name in san.sent} == {repeated.id}
 
 
@@ -109,28 +109,28 @@ async def test_a_node_reports_the_end_after_all_nodes_restarted(tmp_path: Path) 
 async def test_the_report_is_forgotten_after_another_node_wrote_it_to_the_record(tmp_path: Path) -> None:
     san = San(tmp_path)
     await san.until(FIRST_TURN)
-    known = san.nodes["b"].into(Record())
+    known = san.nodes["b"].added_to(Record())
     san.boot("c")
     for node in san.nodes.values():
-        assert node.into(known) == known
-        await node.back(known)
-        assert node.into(Record()) == Record()
+        assert node.added_to(known) == known
+        await node.forget_if_done(known)
+        assert node.added_to(Record()) == Record()
 
 
 async def test_a_short_failure_or_one_of_this_node_alone_is_not_reported(tmp_path: Path) -> None:
     san = San(tmp_path)
     await san.until(OUTAGE_SECONDS - 5)
     for node in san.nodes.values():
-        await node.back(Record())
-        assert node.into(Record()) == Record()
+        await node.forget_if_done(Record())
+        assert node.added_to(Record()) == Record()
 
     async def works() -> Elsewhere:
         return Elsewhere(works=True)
 
-    alone = Outage("a", san.nodes["a"]._deliver, works)
+    alone = StoreFailureAlert("a", san.nodes["a"]._deliver, works)
     for now in range(0, 3 * FIRST_TURN, 5):
         await alone.step("no quorum", Now(1000 + now, (), ROUTES), NODES, Record())
-    assert (san.sent, alone.into(Record())) == ([], Record())
+    assert (san.sent, alone.added_to(Record())) == ([], Record())
 
 
 async def test_the_routes_show_what_they_did_with_the_report(tmp_path: Path) -> None:
@@ -139,7 +139,7 @@ async def test_the_routes_show_what_they_did_with_the_report(tmp_path: Path) -> 
     await san.until(FIRST_TURN + TURN_SECONDS)
     before = Record(routes={name: RouteState(accepted=500) for name in ROUTES})
     for name in ("a", "b"):  # b has only heard of the mail
-        for known in (san.nodes[name].with_results(before), san.nodes[name].into(before)):
+        for known in (san.nodes[name].with_results(before), san.nodes[name].added_to(before)):
             hook, mail = entries(known, ROUTES)
             assert (hook.accepted, hook.error, mail.failing) == (500, "down", None)
             assert 1000 + OUTAGE_SECONDS <= mail.accepted <= 1000 + FIRST_TURN <= hook.failing
@@ -152,7 +152,7 @@ class Lone:
 
     def __init__(self, name="a"):
         self.sent, self.asked, self.answer = [], 0, Elsewhere()
-        self.outage = Outage(name, self._deliver, self._ask)
+        self.store_failure = StoreFailureAlert(name, self._deliver, self._ask)
 
     async def _deliver(self, route, message):
         self.sent.append((route, message))
@@ -163,7 +163,7 @@ class Lone:
 
     async def at(self, *seconds, routes=ROUTES):
         for second in seconds:
-            await self.outage.step("no quorum", Now(1000 + second, (), routes), NODES, Record())
+            await self.store_failure.step("no quorum", Now(1000 + second, (), routes), NODES, Record())
 
 
 @pytest.mark.parametrize(("name", "turn"), [("a", 120), ("b", 150), ("c", 180)], ids=["first", "second", "third"])
@@ -173,7 +173,7 @@ async def test_nodes_take_turns_of_30_seconds_after_two_minutes(name, turn):
     assert not node.sent
     await node.at(turn)
     assert [route for route, _ in node.sent] == [*ROUTES.values()]
-    assert node.outage.into(Record()).outages == 1
+    assert node.store_failure.added_to(Record()).outages == 1
 
 
 @pytest.mark.parametrize(
@@ -208,16 +208,16 @@ async def test_a_failure_that_ends_is_recorded_if_it_may_have_been_sent(seconds,
     await node.at(0, seconds)
     node.answer = Elsewhere(accepted=afterward)
     for _ in range(2):
-        await node.outage.back(Record())
-    assert bool(node.outage.into(Record()).alerts) is is_reported
+        await node.store_failure.forget_if_done(Record())
+    assert bool(node.store_failure.added_to(Record()).alerts) is is_reported
 
 
 async def test_two_short_failures_do_not_add_up():
     node = Lone()
     await node.at(0, 60)
-    await node.outage.back(Record())
+    await node.store_failure.forget_if_done(Record())
     await node.at(100, 120, 219)
-    assert (node.sent, node.outage.condition("no quorum").since) == ([], 1100)
+    assert (node.sent, node.store_failure.condition("no quorum").since) == ([], 1100)
 
 
 @in_simulated_time
@@ -225,7 +225,7 @@ async def test_a_failure_from_before_a_restart_is_recorded(tmp_path):
     san = San(tmp_path)
     await san.until(OUTAGE_SECONDS)
     san.boot("a")
-    await san.nodes["a"].back(Record())
+    await san.nodes["a"].forget_if_done(Record())
     assert await san.messages("a") == [(TITLE, ("mail", "hook")), END]
 
 
@@ -245,8 +245,8 @@ async def test_a_report_of_an_agent_without_the_record_gets_its_end_although_it_
     node = San(tmp_path).nodes["a"]
     for now in range(0, FIRST_TURN + 1, 5):
         await node.step("no store", Now(1000 + now, (), ROUTES), NODES, Record(), is_known_old=is_known_old)
-    await node.back(Record(outages=1))
-    assert bool(node.into(Record(outages=1)).alerts) == is_known_old
+    await node.forget_if_done(Record(outages=1))
+    assert bool(node.added_to(Record(outages=1)).alerts) == is_known_old
 
 
 @pytest.mark.parametrize(("may_repeat", "tries"), [(False, 1), (True, 2)])
@@ -270,4 +270,4 @@ async def test_a_route_that_hangs_does_not_delay_the_other():
 
     node = Slow()
     await node.at(0, FIRST_TURN)
-    assert [delivery.route for delivery in node.outage.take_deliveries()] == ["hook", "mail"]
+    assert [delivery.route for delivery in node.store_failure.take_deliveries()] == ["hook", "mail"]

@@ -241,7 +241,7 @@ async def test_three_holders_report_a_failed_store_once(cluster, monkeypatch):
     await until(lambda: all(each.routes for each in cluster.alerts[:3]))
     async with cluster.alerts[0]._store.lock(record.FILE):  # as while it sends
         cluster.etcd.kill()
-    await until(lambda: all(each.outage.accepted for each in cluster.alerts[:3]), seconds=60)
+    await until(lambda: all(each.store_failure.accepted for each in cluster.alerts[:3]), seconds=60)
     assert "store-unavailable" in [each["code"] for each in (await plain.data(f"{MULTIPATH}/status"))["problems"]]
     cluster.etcd.start()
     await until(lambda: cluster.sent[1:], seconds=120)

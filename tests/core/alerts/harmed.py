@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.maps.health import health_of

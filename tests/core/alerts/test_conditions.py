@@ -10,11 +10,10 @@ from pathfleet.core.alerts.conditions import (
     expected_of,
     for_rules,
     harm_of,
-    heir,
     is_harming,
-    of_problems,
-    while_rolling,
+    superseded_by,
 )
+from pathfleet.core.alerts.from_problems import of_problems, while_rolling
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import Item
 from pathfleet.core.doctor.diagnosis import problems
@@ -139,17 +138,17 @@ def test_very_many_luns_are_one_condition() -> None:
 def test_a_condition_can_become_a_worse_one(former: str, now: str, became: str | None) -> None:
     severity: Severity = "warning" if "degraded" in now else "error"
     condition = made_up(now, now.partition(":")[0], severity, "", "", "", luns=(now.partition(":")[2],))
-    assert heir(former, [condition], lambda cause: cause) == became
+    assert superseded_by(former, [condition], lambda cause: cause) == became
 
 
 def test_the_problem_of_a_node_goes_on_in_that_of_several() -> None:
     shared = made_up("nvme-controller-gone:cluster", "nvme-controller-gone", "warning", "", "", "", nodes=("a", "b"))
-    assert [heir(f"{shared.kind}:{node}", [shared], lambda _: None) for node in "ac"] == [shared.id, None]
+    assert [superseded_by(f"{shared.kind}:{node}", [shared], lambda _: None) for node in "ac"] == [shared.id, None]
 
 
-def test_a_failure_of_the_same_lun_on_another_node_is_no_heir() -> None:
+def test_a_failure_of_the_same_lun_on_another_node_is_no_successor() -> None:
     failed = made_up("luns-failed:x", "luns-failed", "error", "", "", "", nodes=("b",), luns=("x",))
-    assert [heir("luns-missing:x", [failed], lambda _: None, [node]) for node in "ab"] == [None, failed.id]
+    assert [superseded_by("luns-missing:x", [failed], lambda _: None, [node]) for node in "ab"] == [None, failed.id]
 
 
 def test_each_lun_in_use_through_one_path_has_its_own_device_and_harm() -> None:
@@ -215,7 +214,7 @@ def test_a_rollout_delays_only_what_can_wait(found, delay):
     ids=["a wider alert", "no report", "it stays down", "a wider notice", "down under a wider notice", "it works"],
 )
 def test_a_part_that_came_and_went_is_not_repaired_while_it_is_down(successors, became):
-    assert heir("unsteady:port:1", [condition("unsteady:switch:1")], successors.get) == became
+    assert superseded_by("unsteady:port:1", [condition("unsteady:switch:1")], successors.get) == became
 
 
 @pytest.mark.parametrize(
@@ -228,11 +227,11 @@ def test_a_part_that_came_and_went_is_not_repaired_while_it_is_down(successors, 
     ],
 )
 def test_a_lun_that_was_not_served_ends_when_its_nodes_have_no_problem(former, before, now, goes_on):
-    assert bool(heir(former, [condition("array:1", nodes=now)], lambda _: "array:1", before)) is goes_on
+    assert bool(superseded_by(former, [condition("array:1", nodes=now)], lambda _: "array:1", before)) is goes_on
 
 
 @pytest.mark.parametrize(
-    ("former", "now", "is_heir"),
+    ("former", "now", "is_successor"),
     [
         pytest.param("luns-failed:w", condition("switch:1", cause="switch:1"), True, id="its cause"),
         pytest.param("luns-failed:w", condition("luns-missing:w", nodes=""), True, id="a loss on unknown nodes"),
@@ -245,8 +244,8 @@ def test_a_lun_that_was_not_served_ends_when_its_nodes_have_no_problem(former, b
         pytest.param("size-differs:w", condition("luns-failed:w"), False, id="no loss of paths before"),
     ],
 )
-def test_a_loss_of_paths_goes_on_only_in_another_one(former, now, is_heir):
-    assert heir(former, [now], lambda _: None, ["a"]) == (now.id if is_heir else None)
+def test_a_loss_of_paths_goes_on_only_in_another_one(former, now, is_successor):
+    assert superseded_by(former, [now], lambda _: None, ["a"]) == (now.id if is_successor else None)
 
 
 @pytest.mark.parametrize(

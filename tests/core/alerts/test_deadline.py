@@ -2,7 +2,6 @@
 
 import pytest
 
-from pathfleet.core.alerts.conditions import while_rolling
 from pathfleet.core.alerts.deadline import (
     ImpactClock,
     Paged,
@@ -13,6 +12,7 @@ from pathfleet.core.alerts.deadline import (
     with_places,
 )
 from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.from_problems import while_rolling
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.outbox import due, refused
 from pathfleet.core.alerts.record import Alert, Item, Message, Record

@@ -12,7 +12,7 @@ from tests.core.alerts.made_up import made_up, replace
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 
-def heirs(**of: str) -> Callable[[str], str | None]:
+def successors(**of: str) -> Callable[[str], str | None]:
     return lambda former: of.get(former.partition(":")[0].replace("-", "_"))
 
 
@@ -60,9 +60,9 @@ def test_a_wider_problem_takes_over_what_it_includes() -> None:
     story = Story()
     story.at(0, PORT)
     assert story.at(120, PORT) == ["Port 1 on a is down"]
-    included = heirs(host_port=SWITCH.id)
-    assert story.at(10, SWITCH, heir=included) == []
-    assert story.at(120, SWITCH, heir=included) == ["Switch 1 is down"]
+    included = successors(host_port=SWITCH.id)
+    assert story.at(10, SWITCH, superseded_by=included) == []
+    assert story.at(120, SWITCH, superseded_by=included) == ["Switch 1 is down"]
     assert "reported before:\nPort 1 on a is down" in story.messages[-1].text
     assert [name for name, alert in story.record.alerts.items() if not alert.part_of] == [SWITCH.id]
     story.at(10)
@@ -74,7 +74,7 @@ def test_a_replaced_problem_that_is_back_but_not_settled_does_not_end_with_the_w
     story.at(0, PORT)
     story.at(120, PORT)
     for seconds in (10, 120):
-        story.at(seconds, SWITCH, heir=heirs(host_port=SWITCH.id))
+        story.at(seconds, SWITCH, superseded_by=successors(host_port=SWITCH.id))
     story.at(10)
     assert story.at(OVER_SECONDS, replace(PORT, settled=False)) == ["Resolved: Switch 1 is down"]
     assert [item.id for item in story.messages[-1].alerts] == [SWITCH.id]
@@ -100,7 +100,7 @@ def test_a_short_wider_problem_leaves_what_it_includes() -> None:
     story = Story()
     story.at(0, PORT)
     story.at(120, PORT)
-    story.at(10, SWITCH, heir=heirs(host_port=SWITCH.id))
+    story.at(10, SWITCH, superseded_by=successors(host_port=SWITCH.id))
     assert [story.at(100, PORT), story.at(300, PORT)] == [[], []]
     assert set(story.record.alerts) == {PORT.id}
 
@@ -111,7 +111,7 @@ def test_nothing_is_resolved_while_no_node_can_tell() -> None:
     story.at(0, at_a)
     story.at(120, at_a)
     assert story.at(900, unknown=frozenset("a")) == []
-    assert story.at(900, heir=heirs(host_port=PORT.id)) == []
+    assert story.at(900, superseded_by=successors(host_port=PORT.id)) == []
     story.at(1)
     assert story.at(OVER_SECONDS) == ["Resolved: Port 1 on a is down"]
 
@@ -215,7 +215,7 @@ def test_a_warning_that_becomes_an_error_reaches_the_pager_with_the_same_key() -
 def test_a_replaced_alert_ends_with_the_wider_one() -> None:
     story = Story()
     story.at(0, replace(PORT, delay=0))
-    story.at(1, replace(SWITCH, delay=0), heir=heirs(host_port=SWITCH.id))
+    story.at(1, replace(SWITCH, delay=0), superseded_by=successors(host_port=SWITCH.id))
     story.at(1)
     story.at(OVER_SECONDS)
     port, switch, end = story.messages
@@ -241,7 +241,7 @@ def test_an_error_is_sent_again_for_further_guests_but_not_because_an_old_node_d
 def test_a_replaced_alert_that_is_back_for_a_moment_still_gets_its_end() -> None:
     story = Story()
     story.at(0, replace(PORT, delay=0))
-    story.at(1, replace(SWITCH, delay=0), heir=heirs(host_port=SWITCH.id))
+    story.at(1, replace(SWITCH, delay=0), superseded_by=successors(host_port=SWITCH.id))
     assert [story.at(1, PORT), story.at(OVER_SECONDS, PORT)] == [[], ["Resolved: Switch 1 is down"]]
     assert [story.at(1), story.at(OVER_SECONDS)] == [[], ["Resolved: Port 1 on a is down"]]
 
@@ -250,7 +250,7 @@ def test_a_replaced_error_that_is_back_as_a_warning_ends_for_the_pager() -> None
     story = Story({"pager": Route("x://y", only_errors=True), **ROUTES})
     port, switch = (replace(each, severity="error", delay=0) for each in (PORT, SWITCH))
     story.at(0, port)
-    story.at(1, switch, heir=heirs(host_port=SWITCH.id))
+    story.at(1, switch, superseded_by=successors(host_port=SWITCH.id))
     story.at(1, switch, replace(PORT, delay=0))
     story.at(OVER_SECONDS, switch, PORT)
     assert [(each.event, each.to, each.key) for each in story.messages[2:]] == [
@@ -263,7 +263,7 @@ def test_a_part_that_comes_and_goes_is_announced_beside_a_wider_one() -> None:
     port, switch = (replace(each, id=f"unsteady:{each.id}", title=each.kind, delay=0) for each in (PORT, SWITCH))
     story = Story()
     story.at(0, switch)
-    assert story.at(1, switch, port, heir=heirs(unsteady=switch.id)) == ["host-port"]
+    assert story.at(1, switch, port, superseded_by=successors(unsteady=switch.id)) == ["host-port"]
 
 
 def test_an_error_ends_with_its_harm_although_other_luns_of_the_node_have_no_path() -> None:
@@ -271,14 +271,14 @@ def test_an_error_ends_with_its_harm_although_other_luns_of_the_node_have_no_pat
     switch = replace(SWITCH, severity="error", delay=0, nodes=("a",), luns=("1",), cause=SWITCH.id)
     other = replace(switch, id="array:x", title="Array x is down", luns=("2",), cause="array:x")
     story.at(0, switch, other)
-    later = [story.at(seconds, other, heir=lambda former: former) for seconds in (1, OVER_SECONDS)]
+    later = [story.at(seconds, other, superseded_by=lambda former: former) for seconds in (1, OVER_SECONDS)]
     assert later == [[], ["Downgraded to warning: Switch 1 is down"]]
 
 
 def test_an_error_that_eases_and_is_then_repaired_ends_at_its_repair() -> None:
     story = Story()
     story.at(0, replace(SWITCH, severity="error", delay=0, nodes=("a",), cause=SWITCH.id))
-    story.at(1, heir=lambda former: former)
+    story.at(1, superseded_by=lambda former: former)
     later = [story.at(seconds) for seconds in (OVER_SECONDS - 1, 1, OVER_SECONDS)]
     assert later == [[], [], ["Resolved: Switch 1 is down"]]
 
@@ -322,7 +322,7 @@ def test_a_muted_problem_does_not_end_with_the_wider_one_that_replaced_its_alert
     story, port, switch = Story(), replace(PORT, delay=0), replace(SWITCH, delay=0)
     story.at(0, port)
     story.at(5, muted := replace(port, muted=True))
-    story.at(5, switch, heir=lambda _: switch.id)
+    story.at(5, switch, superseded_by=lambda _: switch.id)
     for conditions in ([muted], [muted], [muted], [], []):
         story.at(OVER_SECONDS, *conditions)
     ends = [[item.id for item in message.alerts] for message in story.messages if message.event == "end"]
@@ -359,7 +359,7 @@ def replaced_by(wider, narrower, **more):
     """Return a story in which one problem was announced, and then a wider one that includes it."""
     story = Story(WITH_PAGER)
     story.at(0, narrower, **more)
-    story.at(1, wider, heir={narrower.id: wider.id}.get, **more)
+    story.at(1, wider, superseded_by={narrower.id: wider.id}.get, **more)
     return story
 
 
@@ -437,23 +437,23 @@ def test_a_silent_node_does_not_hold_an_end_that_is_known_without_it(condition, 
 
 
 @pytest.mark.parametrize(
-    ("heir", "paths", "titles"),
+    ("superseded_by", "paths", "titles"),
     [
         pytest.param(PORT.id, 2, ["No longer expected: port"], id="its paths were accepted as gone"),
         pytest.param(PORT.id, 4, [], id="they are still expected"),
         pytest.param(SWITCH.id, 2, [], id="a wider failure has it"),
     ],
 )
-def test_a_part_that_stays_down_ends_when_its_paths_are_no_longer_expected(heir, paths, titles):
+def test_a_part_that_stays_down_ends_when_its_paths_are_no_longer_expected(superseded_by, paths, titles):
     story = Story()
     story.at(0, PORT_WARNING, expected=lambda _: ((1, 1, 4),))
-    assert for_a_minute(story, heir=lambda _: heir, expected=lambda _: ((1, 1, paths),)) == titles
+    assert for_a_minute(story, superseded_by=lambda _: superseded_by, expected=lambda _: ((1, 1, paths),)) == titles
 
 
 def test_an_error_that_goes_on_without_harm_is_downgraded_after_a_minute():
     story = Story()
     story.at(0, PORT_ERROR)
-    titles = [story.at(step, heir=lambda _: PORT.id) for step in (1, 59, 1)]
+    titles = [story.at(step, superseded_by=lambda _: PORT.id) for step in (1, 59, 1)]
     assert titles == [[], [], ["Downgraded to warning: port"]]
 
 
@@ -487,7 +487,7 @@ def test_an_error_does_not_become_a_warning_because_its_node_falls_silent(kind, 
 def test_a_hidden_error_stays_while_its_luns_may_have_no_path(error, failed, is_ended):
     story = Story()
     story.at(0, error)
-    for_a_minute(story, replace(SWITCH_ERROR, luns=failed), heir=lambda former: former)
+    for_a_minute(story, replace(SWITCH_ERROR, luns=failed), superseded_by=lambda former: former)
     assert bool(ended(story)) == is_ended
 
 
@@ -501,7 +501,10 @@ def test_an_error_pages_each_time_that_it_returns_from_a_warning():
 def test_a_warning_takes_over_the_warnings_that_it_includes_but_no_error():
     story, other = Story(), replace(PORT_WARNING, id="host-port:a/2")
     story.at(0, PORT_ERROR, other)
-    assert for_a_minute(story, SWITCH_WARNING, heir=lambda _: SWITCH.id) == ["switch", "Downgraded to warning: port"]
+    assert for_a_minute(story, SWITCH_WARNING, superseded_by=lambda _: SWITCH.id) == [
+        "switch",
+        "Downgraded to warning: port",
+    ]
     assert [name for name, alert in story.record.alerts.items() if not alert.part_of] == [SWITCH.id]
 
 
@@ -528,13 +531,13 @@ def test_a_message_does_not_claim_to_include_what_was_never_reported():
 def test_a_part_that_stays_down_is_not_said_to_come_and_go(port, titles):
     story = Story()
     story.at(0, port)
-    assert story.at(1, port, FLAPPING, heir=lambda _: PORT.id) == titles
+    assert story.at(1, port, FLAPPING, superseded_by=lambda _: PORT.id) == titles
 
 
 def test_a_part_that_comes_and_goes_does_not_hold_back_its_own_error():
     story = Story()
     story.at(0, FLAPPING)
-    assert story.at(1, replace(FLAPPING, severity="error"), heir=lambda _: FLAPPING.id) == ["flapping"]
+    assert story.at(1, replace(FLAPPING, severity="error"), superseded_by=lambda _: FLAPPING.id) == ["flapping"]
 
 
 def test_a_port_that_is_briefly_down_does_not_take_the_end_of_its_replaced_alert_away():

@@ -18,7 +18,7 @@ def fail_briefly(story, part=SWITCH, **more):
 
 
 @pytest.mark.parametrize(
-    ("part", "heir", "is_noticed"),
+    ("part", "superseded_by", "is_noticed"),
     [
         pytest.param(SWITCH, None, True, id="a switch"),
         pytest.param(PORT, None, False, id="a port of one node"),
@@ -27,9 +27,9 @@ def fail_briefly(story, part=SWITCH, **more):
         pytest.param(SWITCH, "fabric:A", False, id="a switch whose whole fabric then fails"),
     ],
 )
-def test_only_a_shared_part_that_is_back_without_an_alert_gets_a_notice(part, heir, is_noticed):
+def test_only_a_shared_part_that_is_back_without_an_alert_gets_a_notice(part, superseded_by, is_noticed):
     story = Story()
-    fail_briefly(story, part, heir=lambda _: heir)
+    fail_briefly(story, part, superseded_by=lambda _: superseded_by)
     assert [title for title in story.at(HOUR) if title.startswith("Notice")] == [NOTICE] * is_noticed
 
 

@@ -3,9 +3,9 @@
 import pytest
 
 from pathfleet.core.alerts import node_impact
-from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.alerts.deadline import waiting_outages
 from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.outbox import is_waiting
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState

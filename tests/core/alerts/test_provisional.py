@@ -142,7 +142,7 @@ def test_an_incident_that_a_better_cause_took_over_ends_although_a_wider_failure
     story = Story()
     story.at(0, GUESS)
     story.at(5, BETTER)
-    story.at(300, outage("wider", ["vm", "db"]), heir={"better": "wider"}.get)
+    story.at(300, outage("wider", ["vm", "db"]), superseded_by={"better": "wider"}.get)
     story.at(300, BETTER)
     story.at(60, BETTER)
 
@@ -159,7 +159,7 @@ def test_an_incident_that_a_better_cause_took_over_ends_although_a_wider_failure
 def test_a_replaced_cause_that_returns_as_the_better_one_leaves_no_incident_open():
     story = Story()
     story.at(0, BETTER)
-    story.at(300, outage("wider", ["db"]), heir={"better": "wider"}.get)
+    story.at(300, outage("wider", ["db"]), superseded_by={"better": "wider"}.get)
     story.at(300, GUESS)
     story.at(5, BETTER)
     story.at(60, BETTER)

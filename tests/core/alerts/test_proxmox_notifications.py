@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, Route
 from pathfleet.core.alerts.situation import Now

@@ -36,7 +36,7 @@ def hidden(narrower=PORT, wider=SWITCH, routes=WITH_PAGER):
     """Return a story in which a port was announced long ago, and then the switch that hides it."""
     story = Story(routes)
     story.at(0, narrower)
-    story.at(600, wider, heir=HIDES)
+    story.at(600, wider, superseded_by=HIDES)
     return story
 
 
@@ -64,7 +64,7 @@ def test_a_hidden_row_keeps_its_start_and_routes():
 
 def test_a_hidden_row_is_neither_listed_nor_reminded_of():
     story = hidden(routes={"mail": Route("x://y", remind_hours=1)})
-    assert story.at(3600, SWITCH, heir=HIDES) == [f"Still open: {SWITCH.id}"]
+    assert story.at(3600, SWITCH, superseded_by=HIDES) == [f"Still open: {SWITCH.id}"]
     assert [alert.id for alert in overview([SWITCH], story.record, {}).alerts] == [SWITCH.id]
     assert [*rows.visible(story.record.alerts, (SWITCH,))] == [SWITCH.id]
     assert len(rows.visible(story.record.alerts, (SWITCH, PORT))) == 2
@@ -113,9 +113,9 @@ def test_an_end_before_that_of_the_wider_row_needs_a_full_minute_of_evidence():
     assert [story.at(1, SWITCH), story.at(59, SWITCH), story.at(1, SWITCH)] == [[], [], [f"Resolved: {PORT.id}"]]
 
 
-def test_a_row_follows_its_heir_to_another_wider_row():
+def test_a_row_follows_its_successor_to_another_wider_row():
     story, fabric = hidden(), warning("fabric:A", "abc")
-    story.at(5, fabric, heir=lambda _: fabric.id)
+    story.at(5, fabric, superseded_by=lambda _: fabric.id)
     assert {name: row.part_of for name, row in story.record.alerts.items()} == {
         fabric.id: None,
         SWITCH.id: fabric.id,
@@ -127,7 +127,7 @@ def test_a_row_follows_its_heir_to_another_wider_row():
 
 def test_a_hidden_error_is_downgraded_in_the_messages_of_the_wider_one():
     story = hidden(LOST_PORT, LOST_SWITCH)
-    for_a_minute(story, SWITCH, heir=HIDES)
+    for_a_minute(story, SWITCH, superseded_by=HIDES)
     assert told(story, "pager") == [("end", f"error {SWITCH.id}", f"error {PORT.id}")]
     assert told(story, "mail") == [("begin", f"warning {SWITCH.id}", f"warning {PORT.id}")]
     assert for_a_minute(story) == [f"Resolved: {SWITCH.id}"]
@@ -149,8 +149,8 @@ def test_a_hidden_error_ends_once_the_wider_one_leaves_its_node_a_path(on_a):
 
 def test_a_hidden_error_covers_no_further_outage_while_the_wider_one_is_muted():
     story, muted = hidden(LOST_PORT, LOST_SWITCH), replace(LOST_SWITCH, muted=True)
-    story.at(5, muted, heir=HIDES)
-    assert story.at(5, muted, replace(outage("lun:1"), settled=False), heir=HIDES) == ["lun:1"]
+    story.at(5, muted, superseded_by=HIDES)
+    assert story.at(5, muted, replace(outage("lun:1"), settled=False), superseded_by=HIDES) == ["lun:1"]
 
 
 def test_flapping_does_not_end_if_its_part_goes_down_just_before_that():
@@ -158,14 +158,14 @@ def test_flapping_does_not_end_if_its_part_goes_down_just_before_that():
     story = Story()
     story.at(0, flapping)
     story.at(600)
-    story.at(60, LOST_PORT, heir=lambda _: PORT.id)
+    story.at(60, LOST_PORT, superseded_by=lambda _: PORT.id)
     assert told(story, "mail", after=1) == [("begin", f"error {PORT.id}")]
 
 
 def test_the_end_of_a_better_cause_does_not_close_the_outage_that_it_leaves():
     story = Story()
     story.at(0, LOST_PORT)
-    story.at(30, outage(SWITCH.id), heir=HIDES)
+    story.at(30, outage(SWITCH.id), superseded_by=HIDES)
     story.at(100)
     story.at(60, LOST_PORT)
     assert [message.event for message in story.messages[-2:]] == ["begin", "end"]
@@ -174,7 +174,7 @@ def test_the_end_of_a_better_cause_does_not_close_the_outage_that_it_leaves():
 
 def test_two_rows_never_hide_each_other():
     story = hidden()
-    story.at(5, PORT, heir={SWITCH.id: PORT.id}.get)
+    story.at(5, PORT, superseded_by={SWITCH.id: PORT.id}.get)
     story.at(5, unknown=frozenset("ab"))
     assert [*rows.visible(story.record.alerts, ())] == [PORT.id]
 
@@ -199,10 +199,10 @@ def test_a_pager_gets_one_end_although_one_cause_of_the_outage_goes_on():
 
 
 def drawn_view(random, causes):
-    """Return some of these outages, and the heirs of the others."""
+    """Return some of these outages, and the successors of the others."""
     seen = random.sample(causes, random.randint(1, 3))
-    heirs = {cause.id: random.choice([None, cause.id, random.choice(seen).id]) for cause in causes}
-    return seen, heirs.get
+    successors = {cause.id: random.choice([None, cause.id, random.choice(seen).id]) for cause in causes}
+    return seen, successors.get
 
 
 @pytest.mark.parametrize("seed", range(200))
@@ -213,7 +213,7 @@ def test_pages_stop_although_two_senders_with_different_views_take_turns(seed):
 
     def take_turns(steps):
         turns = (view for _ in range(steps) for view in views for _ in range(random.randint(1, 2)))
-        return [title for seen, heir in turns for title in story.at(5, *seen, heir=heir)]
+        return [title for seen, successor in turns for title in story.at(5, *seen, superseded_by=successor)]
 
     take_turns(15)
     assert take_turns(15) == []
@@ -226,7 +226,7 @@ def test_a_thousand_ports_under_one_switch_fit_the_record_and_all_end():
     ports = [replace(PORT, id=f"host-port:{node}/0x21000024ff000001", nodes=(node,)) for node in nodes]
     story.at(0, *ports)
     story.record = replace(story.record, messages=())
-    story.at(5, replace(SWITCH, nodes=tuple(nodes)), heir=lambda _: SWITCH.id)
+    story.at(5, replace(SWITCH, nodes=tuple(nodes)), superseded_by=lambda _: SWITCH.id)
     stored = record.encode(story.record)
     assert len(stored) <= 400 * 1024
     story.record = record.decode(stored)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.facts.node_facts import Holder, Lvm, LvmDevice

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from pathfleet.cli.view.one_line import verdict
 from pathfleet.cluster.doctor.diagnosis import look
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.config import configuration
 from pathfleet.core.config.rollout import applied
 from pathfleet.core.doctor import mutes

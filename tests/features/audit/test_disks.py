@@ -5,7 +5,7 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.doctor.rules.disks import BASELINE_FILE
 from pathfleet.core.fabric.state.boot_forecast import Maps
 from pathfleet.core.facts.disks import Disks

@@ -177,16 +177,16 @@ def test_a_migration_a_clone_and_shared_disks_stay_quiet(cluster: Cluster, webho
 
 
 def test_a_failover_after_a_node_is_killed_stays_quiet(cluster: Cluster, webhook: Webhook) -> None:
-    reader, heir, victim = cluster.nodes
+    reader, next_writer, victim = cluster.nodes
     earlier = pages_sent(webhook)
     volume = f"{GROUP}/data"
     create(victim, volume, f"mkfs.ext4 -qF /dev/{volume} && {mount(f'/dev/{volume}')} && sync")
-    heir.guest.run(f"lvchange -ay {volume}")
-    page_once(cluster, lambda page: states(page, volume) == {heir.name: "active", victim.name: "mounted"})
+    next_writer.guest.run(f"lvchange -ay {volume}")
+    page_once(cluster, lambda page: states(page, volume) == {next_writer.name: "active", victim.name: "mounted"})
     power.off(victim.guest)
     try:
-        heir.guest.run(mount(f"/dev/{volume}"))
-        page_once(cluster, lambda page: states(page, volume) == {heir.name: "mounted"})
+        next_writer.guest.run(mount(f"/dev/{volume}"))
+        page_once(cluster, lambda page: states(page, volume) == {next_writer.name: "mounted"})
     finally:
         power.on(victim.guest)
         victim.guest.run(installation.PRELOAD)

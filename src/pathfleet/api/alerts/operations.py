@@ -84,7 +84,7 @@ async def alerts(call: Call) -> Overview:
 )
 async def outage(call: Call) -> Elsewhere:
     """Return the facts that a node without the cluster store needs before it reports the failure."""
-    return Elsewhere(call.service.live.outage is None, call.service.alerts.outage.accepted)
+    return Elsewhere(call.service.live.outage is None, call.service.alerts.store_failure.accepted)
 
 
 @operation(

@@ -9,8 +9,9 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts.aftermath import Aftermath, aftermath_of
-from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems, problems_of
+from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, problems_of
 from pathfleet.core.alerts.deadline import ImpactClock
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.alerts.impact import LastMaps
 from pathfleet.core.alerts.onsets import Onsets
 from pathfleet.core.alerts.record import Expected, Interruption, Item

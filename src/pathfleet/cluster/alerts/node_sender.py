@@ -23,7 +23,7 @@ from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.courier import Attempt, Result, deliver_due, due_attempts
 from pathfleet.cluster.alerts.node_state import OwnStateFile, Unsent
-from pathfleet.cluster.alerts.node_view import OwnView, overdue_among
+from pathfleet.cluster.alerts.node_view import OwnImpact, OwnView, overdue_among
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import node_impact, outbox, record
@@ -107,6 +107,7 @@ class OwnAlerts:
         self._sending: asyncio.Task[None] | None = None
         self._next_permit_at = 0.0
         self._next_read_at = 0.0
+        #: The state of the store's files and of the impacts at the last read.
         self._read_for: object = None
         alerts.sent_alone = self._sent_alone
 
@@ -114,6 +115,10 @@ class OwnAlerts:
     def own_view(self) -> OwnView | None:
         """This node's view of itself, None while it is healthy."""
         return self._own
+
+    @property
+    def _impacts(self) -> Mapping[str, OwnImpact]:
+        return self._own.impacts if self._own else {}
 
     @property
     def routes(self) -> Mapping[str, Route]:
@@ -148,7 +153,7 @@ class OwnAlerts:
             while True:
                 await asyncio.sleep(_STEP_SECONDS)
                 self._alerts.has_clock_stepped()  # else a step would be noticed only at the next outage
-                if own := self._judge():
+                if own := self._update_own_view():
                     await self._decide(own)
                 self._note_unsent()
                 if self._due() and not self._is_sending:
@@ -167,7 +172,8 @@ class OwnAlerts:
                 known = Record(outages=self._state.store_failures)
                 # in a large cluster, the cluster's sender reads the routes sooner than this one
                 now = replace(self._now(()), routes=self._alerts.routes or self._state.routes)
-                await self._alerts.outage.step(why, now, senders, known, is_known_old=not self._alerts.has_record)
+                is_known_old = not self._alerts.has_record
+                await self._alerts.store_failure.step(why, now, senders, known, is_known_old=is_known_old)
 
     def _is_quorum_away(self) -> bool:
         """Return whether clean shutdowns have left no majority, as each reboot does in a cluster of two nodes."""
@@ -176,17 +182,19 @@ class OwnAlerts:
         return away > 0 and 2 * away >= len(columns)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
+        """Return the input of a decision about these conditions, as far as it needs no view."""
         zone = datetime.now().astimezone().tzinfo or UTC
         now = Now(int(time.time()), conditions, self._state.routes, zone=zone, cluster=self._state.cluster)
         watched = self._own.onsets.watched if self._own else {}
         return replace(now, has_clock_stepped=self._alerts.has_clock_stepped(), watched=watched)
 
-    def _judge(self) -> OwnView | None:
+    def _update_own_view(self) -> OwnView | None:
         """Return the current view of this node, None if it needs none. Pass lost LUNs on to the cluster's view."""
-        # after a repair, the store's last report must not return
-        is_shown = bool(self.store_trouble and self._live.own_values)
-        is_followed = bool(self._state.record.alerts or (self._own and self._own.impacts))
-        values = self._report.values() if is_shown or is_followed or self._report.may_have_impact else None
+        # until the store works again, its last report of this node must not return, even after a repair
+        replaces_stored_report = bool(self.store_trouble and self._live.own_values)
+        awaits_an_end = bool(self._state.record.alerts or self._impacts)
+        needs_view = replaces_stored_report or awaits_an_end or self._report.may_have_impact
+        values = self._report.values() if needs_view else None
         if values is None:
             self._own = self._live.own_values = None
             return None
@@ -202,15 +210,17 @@ class OwnAlerts:
         )
         if self._live.outage:
             own.forget_unconfirmed_records()
-        self._live.own_values = values if is_shown or (self.store_trouble and own.conditions) else None
+        has_unstored_impact = self.store_trouble and own.conditions
+        self._live.own_values = values if replaces_stored_report or has_unstored_impact else None
         return own
 
     def _note_unsent(self) -> None:
-        """Keep the start of each impact that still needs its message."""
-        clock, before = time.monotonic(), self._state.unsent
+        """Note for the state file since when each impact needs its message, so that a crash loop cannot delay it."""
+        clock = time.monotonic()
+        before = self._state.unsent
         names = self._own.unannounced(self._state.routes, time.time()) if self._own else set()
         if clock - self._started_at < _STARTING_SECONDS:
-            names |= before.keys() - (self._own.impacts if self._own else ())
+            names |= before.keys() - self._impacts.keys()  # the new agent may not have found these again yet
         else:
             self._overdue_at_start.clear()
         names -= self._state.record.alerts.keys()
@@ -219,7 +229,9 @@ class OwnAlerts:
 
     async def _decide(self, own: OwnView) -> None:
         """Add the messages that are due to this node's record."""
-        new = await self._permitted(self._unannounced(own))
+        clock = time.monotonic()
+        due = [impact.condition for impact in own.impacts.values() if self._needs_own_message(impact, clock)]
+        new = await self._permitted(due)
         before = outbox.of_routes(self._state.record, self._state.routes)
         present = (impact.condition for impact in own.impacts.values() if impact.is_present)
         lasting = [condition for condition in present if condition.id in before.alerts]
@@ -233,30 +245,29 @@ class OwnAlerts:
             run_states=partial(run_states, columns=own.view.matrix.columns),
         )
         self._state = replace(self._state, record=follow(before, now))
-        self._log(before, own)
+        self._log(before)
 
-    def _log(self, before: Record, own: OwnView) -> None:
+    def _log(self, before: Record) -> None:
         """Add the news of this node's record to the cluster log, except what the cluster has announced itself."""
-        announced = {
-            name for name, impact in own.impacts.items() if node_impact.announcements(impact.shared, impact.condition)
-        }
-        earlier, current = (
-            {name: alert for name, alert in known.alerts.items() if name not in announced}
-            for known in (before, self._state.record)
-        )
+        announced = self._announced_by_cluster()
+        earlier = {name: alert for name, alert in before.alerts.items() if name not in announced}
+        current = {name: alert for name, alert in self._state.record.alerts.items() if name not in announced}
         for line in log_lines(earlier, current):
             extras(self._store).add_to_log(line)
 
-    def _unannounced(self, own: OwnView) -> list[Condition]:
-        """Return the impacts that are due, and that neither the cluster nor this node has sent."""
-        clock = time.monotonic()
-        unsent = (impact for name, impact in own.impacts.items() if name not in self._state.record.alerts)
-        ready = (impact for impact in unsent if impact.is_due(clock) and not impact.is_gathering(clock))
-        due = [impact for impact in ready if impact.uninformed(self._state.routes)]
-        if due and not self.store_trouble:
-            overdue = (impact for impact in due if impact.is_overdue(clock))
-            due = [impact for impact in overdue if not impact.informed(self._state.routes)]
-        return [impact.condition for impact in due if not self._is_muted_in_cluster(impact.condition)]
+    def _announced_by_cluster(self) -> set[str]:
+        """Return the ids of the impacts that the cluster's open errors cover."""
+        return {name for name, impact in self._impacts.items() if impact.is_covered_by_cluster}
+
+    def _needs_own_message(self, impact: OwnImpact, clock: float) -> bool:
+        """Return whether an impact is due, and neither the cluster nor this node has sent it."""
+        if impact.condition.id in self._state.record.alerts:
+            return False
+        if not impact.is_due(clock) or impact.is_gathering(clock) or not impact.uninformed(self._state.routes):
+            return False
+        if not self.store_trouble and (not impact.is_overdue(clock) or impact.informed(self._state.routes)):
+            return False  # while the store works, this node steps in only if the cluster has reached no route in time
+        return not self._is_muted_in_cluster(impact.condition)
 
     def _is_muted_in_cluster(self, own: Condition) -> bool:
         """Return whether the cluster's view has the impact only under causes that are muted."""
@@ -306,13 +317,14 @@ class OwnAlerts:
             try:
                 self._copy_files()
                 self._copy_from_cluster_sender()
-                await self._read()
+                await self._read_if_needed()
                 if not self.store_trouble:
                     await self._hand_over()
             except PathfleetError as error:  # the heartbeat and the cluster's alerts report it
                 log.debug("own-alerts-without-store error=%s", error)
 
     def _copy_files(self) -> None:
+        """Keep the name and the files of the cluster, so that this node can judge itself without the store."""
         live = self._live
         if live.files.contents is None:
             return
@@ -327,33 +339,40 @@ class OwnAlerts:
         if self._alerts.has_record:
             self._state = replace(self._state, store_failures=self._alerts.record.outages)
 
-    async def _read(self) -> None:
+    async def _read_if_needed(self) -> None:
         """Read the routes after a change, and during an impact the cluster's alerts. Raises PathfleetError."""
-        sightings = self._own.impacts.values() if self._own else ()
         # the first report of an overloaded node is late although the store works
         is_starting = self._report.is_first and not self._live.outage
-        impacts = [impact for impact in sightings if impact.has_had_store or is_starting]
+        # the cluster can have announced only an impact that it has seen
+        impacts = [impact for impact in self._impacts.values() if impact.has_had_store or is_starting]
         occasion = self._live.file_changes, [impact.first_seen for impact in impacts]
         clock = time.monotonic()
+        may_read_news = occasion != self._read_for and clock >= self._next_read_at
         soon = clock + 2 * _STEP_SECONDS
-        is_urgent = any(impact.is_overdue(soon) and not impact.is_overdue(clock) for impact in impacts)
-        if not is_urgent and (occasion == self._read_for or clock < self._next_read_at):
+        # a last look just before this node steps in, so that it does not repeat the cluster
+        is_about_to_send = any(impact.is_overdue(soon) and not impact.is_overdue(clock) for impact in impacts)
+        if not (may_read_news or is_about_to_send):
             return
         if self._is_large():
             self._next_read_at = clock + _LARGE_SECONDS
-        unserved = [impact for impact in impacts if impact.uninformed(self._state.routes)]
-        if unserved:
-            file = await self._store.read(record.FILE)
-            for impact in unserved:
-                impact.shared = record_file.decode(file.content if file else None)
-                if file and record.FORM.is_later(file.content):  # nodes then send without writing it
-                    impact.is_decided = impact.has_had_store
-        current = await self._alerts.read_routes()
-        if current and not self._state.routes:  # the cluster's time to send begins with its first route
+        await self._read_cluster_record(impacts)
+        routes = await self._alerts.read_routes()
+        if routes and not self._state.routes:  # the cluster's time to send begins with its first route
             for impact in impacts:
                 impact.grown_at = clock
-        self._state = replace(self._state, routes=current)
+        self._state = replace(self._state, routes=routes)
         self._read_for = occasion
+
+    async def _read_cluster_record(self, impacts: list[OwnImpact]) -> None:
+        """Give the cluster's current record to the impacts that a route still lacks. Raises StoreError."""
+        unserved = [impact for impact in impacts if impact.uninformed(self._state.routes)]
+        if not unserved:
+            return
+        file = await self._store.read(record.FILE)
+        for impact in unserved:
+            impact.shared = record_file.decode(file.content if file else None)
+            if file and record.FORM.is_later(file.content):  # nodes then send without writing it
+                impact.is_decided = impact.has_had_store
 
     def _sent_alone(self) -> Record:
         """Return the delivered alerts that wait for `_hand_over`. This node's sender can run first."""
@@ -363,29 +382,31 @@ class OwnAlerts:
 
     def _only_repeats_cluster(self) -> bool:
         """Return whether all waiting messages begin alerts that the cluster has too."""
-        impacts = self._own.impacts if self._own else {}
-        known = {
-            name for name, impact in impacts.items() if node_impact.announcements(impact.shared, impact.condition)
-        }
+        known = self._announced_by_cluster()
         messages = self._state.record.messages
         return all(message.event == "begin" and item.id in known for message in messages for item in message.alerts)
 
     async def _hand_over(self) -> None:
         """Leave open alerts and waiting messages to the cluster, and list the deliveries. Raises StoreError."""
-        given = self._state
-        if not (given.record.alerts or given.record.messages or given.deliveries):
+        state_before = self._state
+        if not (state_before.record.alerts or state_before.record.messages or state_before.deliveries):
             return
         if self._alerts.later_senders():  # a write would drop what only their release knows
             return
-        if self._is_sending and not given.deliveries:  # no route has the alert yet, and the cluster may be stuck
+        if (
+            self._is_sending and not state_before.deliveries
+        ):  # no route has the alert yet, and the cluster may be stuck
             return
-        own = Record() if not given.deliveries and self._only_repeats_cluster() else given.record
+        is_redundant = (
+            not state_before.deliveries and self._only_repeats_cluster()
+        )  # no route has it, and none needs it
+        own = Record() if is_redundant else state_before.record
         before, after = await record_file.change_record(self._store, partial(node_impact.handed_over, own=own))
-        if self._state.record.alerts != given.record.alerts:  # the next step hands over the news
+        if self._state.record.alerts != state_before.record.alerts:  # the next step hands over the news
             return
         finished = self._state.deliveries
         self._state = replace(self._state, record=Record(), deliveries=())
-        for impact in self._own.impacts.values() if self._own else ():
+        for impact in self._impacts.values():
             impact.shared = after
-            impact.is_handed_over |= impact.condition.id in given.record.alerts
+            impact.is_handed_over |= impact.condition.id in state_before.record.alerts
         await alert_deliveries.add(self._store, finished, before or Record(), after, int(time.time()))

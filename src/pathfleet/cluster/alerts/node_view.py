@@ -10,7 +10,8 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.alerts.node_state import Unsent
 from pathfleet.core.alerts import node_impact
-from pathfleet.core.alerts.conditions import Condition, harm_of, of_problems, problems_of
+from pathfleet.core.alerts.conditions import Condition, harm_of, problems_of
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.alerts.impact import LastMaps
 from pathfleet.core.alerts.onsets import Onsets
 from pathfleet.core.alerts.record import Record
@@ -37,8 +38,8 @@ _RESUMED_SECONDS: Final = 4
 
 
 @dataclass
-class Sighting:
-    """An impact that may need an alert of this node. Its times are monotonic."""
+class OwnImpact:
+    """Lost LUNs or failed I/O on this node, which may need an alert of its own. Its times are monotonic."""
 
     condition: Condition
     first_seen: float
@@ -47,9 +48,9 @@ class Sighting:
     shared_since: float
     #: Since when it has a part that the cluster has yet to announce.
     grown_at: float
-    is_handed_over: bool = False
+    is_handed_over: bool = False  # the cluster's record has this node's alert about it
     is_present: bool = True
-    is_decided: bool = False
+    is_decided: bool = False  # the cluster has announced it, or an admin has muted it
     #: Whether the store has worked during it. If not, the cluster's alerts may be about an earlier impact.
     has_had_store: bool = False
     #: The cluster's record of alerts, as last read during this impact.
@@ -67,10 +68,11 @@ class Sighting:
 
     def is_overdue(self, clock: float) -> bool:
         """Return whether users are affected, and the cluster should have announced that by now."""
+        if self.is_handed_over or not node_impact.users_of(self.condition):
+            return False
         has_lasted = self.last_seen - self.first_seen >= _HEAD_START_SECONDS
-        counts = self.is_present or (self.may_lack_standby and has_lasted)
-        is_old = counts and clock - self.grown_at >= _OVERDUE_SECONDS
-        return is_old and bool(node_impact.users_of(self.condition)) and not self.is_handed_over
+        keeps_deadline = self.is_present or (self.may_lack_standby and has_lasted)
+        return keeps_deadline and clock - self.grown_at >= _OVERDUE_SECONDS
 
     def informed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return those routes that the cluster is known to have served."""
@@ -90,11 +92,14 @@ class Sighting:
         return routes.keys() - informed - node_impact.failing_routes(self.shared)
 
     @property
+    def is_covered_by_cluster(self) -> bool:
+        """Whether the cluster's open errors have all of it."""
+        return bool(node_impact.announcements(self.shared, self.condition))
+
+    @property
     def has_running_deadline(self) -> bool:
         """Whether it has users that the cluster has yet to announce."""
-        if not node_impact.users_of(self.condition) or self.is_decided:
-            return False
-        return not node_impact.announcements(self.shared, self.condition)
+        return bool(node_impact.users_of(self.condition)) and not self.is_decided and not self.is_covered_by_cluster
 
     def grow(self, clock: float) -> None:
         """Note that further LUNs or users are affected. They share a deadline that is still running."""
@@ -114,6 +119,7 @@ def overdue_among(unsent: Mapping[str, Unsent], clock: float) -> set[str]:
 
 
 def _extent(condition: Condition) -> set[str]:
+    """Return all that a condition affects, to notice when it grows."""
     return {*condition.luns, *condition.marks, *node_impact.users_of(condition)}
 
 
@@ -124,7 +130,7 @@ class OwnView:
         self.view = View(node)
         self.view.update(now)  # so that each cause has a start
         self.view.online = {node: True}
-        self.impacts: dict[str, Sighting] = {}
+        self.impacts: dict[str, OwnImpact] = {}
         #: The conditions behind the impacts, including those that are not due.
         self.conditions: tuple[Condition, ...] = ()
         self._node = node
@@ -157,28 +163,25 @@ class OwnView:
         overdue: Collection[str] = (),
         may_lack_standby: bool = False,
     ) -> None:
-        """Update the impacts from the conditions. Those that were `overdue` at a restart do not start over.
-
-        If the cluster's sender `may_lack_standby`, neither does failed I/O after its outage. Otherwise, that would
-        only race the cluster's own message.
-        """
+        """Update the impacts from the conditions. Those that were `overdue` at a restart do not start over."""
         present = {condition.id: condition for condition in self._joined(now, overdue, has_store=has_store)}
         for name, condition in present.items():
-            start = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS if name in overdue else clock
-            outage_start = self._start_of_outage_behind(condition) if may_lack_standby else None
-            grown_at = min(start, outage_start or start)
-            new = Sighting(condition, first_seen=start, last_seen=clock, shared_since=clock, grown_at=grown_at)
-            impact = self.impacts.setdefault(name, new)
-            before = impact.condition
-            if _extent(condition) - _extent(before):
+            if name not in self.impacts:
+                start = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS if name in overdue else clock
+                # failed I/O keeps the deadline of its outage, unless that would only race the cluster's standby
+                outage_start = self._start_of_outage_behind(condition) if may_lack_standby else None
+                grown_at = min(start, outage_start or start)
+                self.impacts[name] = OwnImpact(condition, start, clock, shared_since=clock, grown_at=grown_at)
+            impact = self.impacts[name]
+            if _extent(condition) - _extent(impact.condition):
                 impact.grow(clock)
-            impact.condition = replace(condition, since=before.since or int(now))
+            impact.condition = replace(condition, since=impact.condition.since or int(now))
             impact.last_seen = clock
         for name, impact in tuple(self.impacts.items()):
             impact.is_present = name in present
             impact.has_had_store |= has_store
             impact.may_lack_standby = may_lack_standby
-            if not has_store:
+            if not has_store:  # the cluster cannot see it, so this time does not count toward its decision
                 impact.shared_since = clock
             if clock - impact.shared_since >= _DECIDED_SECONDS:
                 impact.is_decided = True
@@ -199,18 +202,21 @@ class OwnView:
                 impact.shared = Record()
 
     def _joined(self, now: float, overdue: Collection[str], *, has_store: bool) -> list[Condition]:
+        """Return the unmuted conditions that are almost due, joined into one for lost LUNs and one for failed I/O."""
         examined = replace(self.view.examined(now), noticed=self.view.noticed)
         groups: dict[str | None, list[Condition]] = {}
         for condition in self.conditions:
             name = node_impact.own_id(condition, self._node)
             lasted = now - (condition.since or self._began[condition.id])
             is_known = name in self.impacts or name in overdue
-            counts = is_known or lasted + _BRIEF_SECONDS >= node_impact.waiting_seconds(condition)
-            if counts and not self._is_silenced(condition, examined):
+            # its impact will wait `_BRIEF_SECONDS` more
+            is_almost_due = lasted + _BRIEF_SECONDS >= node_impact.waiting_seconds(condition)
+            if (is_known or is_almost_due) and not self._is_silenced(condition, examined):
                 groups.setdefault(name, []).append(condition)
         return [node_impact.joined(group, self._node, examined, has_store=has_store) for group in groups.values()]
 
     def _is_silenced(self, condition: Condition, examined: Examined) -> bool:
+        """Return whether an admin has muted a condition, with all guests that it affects now."""
         outage = {self._node: condition.luns}
         mutes = (mute for mute in examined.mutes if covers_guests(mute, outage, examined.columns))
         return node_impact.is_silenced(condition, self._node, mutes)
@@ -225,13 +231,14 @@ class OwnView:
         return queue_of(problems_of(self._behind(impacts)), self.view.examined(now))
 
     def _behind(self, impacts: Collection[Condition]) -> list[Condition]:
+        """Return the conditions that were joined into some impacts."""
         names = {impact.id for impact in impacts}
         return [condition for condition in self.conditions if node_impact.own_id(condition, self._node) in names]
 
     def unannounced(self, routes: Mapping[str, Route], now: float) -> set[str]:
         """Return the ids of the current impacts that the cluster is not known to have sent, even if none is due."""
         examined = self.view.examined(now)
-        unmuted = (found for found in self.conditions if not self._is_silenced(found, examined))
+        unmuted = (condition for condition in self.conditions if not self._is_silenced(condition, examined))
         current = {name for condition in unmuted if (name := node_impact.own_id(condition, self._node))}
         return current - {name for name, impact in self.impacts.items() if impact.is_announced(routes)}
 

@@ -21,12 +21,12 @@ from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.conditions import Conditions
 from pathfleet.cluster.alerts.courier import Attempt, Result, deliver_due, deliver_once, due_attempts
-from pathfleet.cluster.alerts.store_failure import Outage
+from pathfleet.cluster.alerts.store_failure import StoreFailureAlert
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import deliveries, grouping, node_impact, outbox, record, routes, rows
 from pathfleet.core.alerts.aftermath import run_states
-from pathfleet.core.alerts.conditions import Condition, heir
+from pathfleet.core.alerts.conditions import Condition, superseded_by
 from pathfleet.core.alerts.deadline import undelivered_outages, waiting_outages
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.document import Overview
@@ -59,6 +59,7 @@ _FAILING_WORK_SECONDS: Final = 5.0
 
 
 def _reports_no_daemon(column: Column, now: float) -> bool:
+    """Return whether the agent of a node runs, and reports that multipathd does not work."""
     lacks_daemon = column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
     return lacks_daemon and has_running_agent(column, now)
 
@@ -66,7 +67,7 @@ def _reports_no_daemon(column: Column, now: float) -> bool:
 class ClusterSender:
     """The alerts of the cluster. `routes` and `record` are as last read from the store.
 
-    `outage` has what this node has sent about a failure of the store, which the record continues.
+    `store_failure` has what this node has sent about a failure of the store, which the record continues.
     `senders` returns the nodes that send alerts, or None if all do.
     """
 
@@ -75,7 +76,7 @@ class ClusterSender:
         store: Store,
         live: Live,
         deliver: Deliver,
-        outage: Outage,
+        store_failure: StoreFailureAlert,
         *,
         clock: Callable[[], float] = time.monotonic,
         wall_clock: Callable[[], float] = time.time,
@@ -95,9 +96,11 @@ class ClusterSender:
         self._clock = clock
         self._wall_clock = wall_clock
         self._revision: str | None = None
-        self._read_at = -1
+        #: The number of changes of the store's files at which a step last read the routes and the record.
+        self._changes_read: int | None = None
         #: A later release wrote the record. This node then keeps its own in memory, and sends only as the first node.
-        self._is_later = False
+        self._is_record_later = False
+        #: Since when this node has seen work that waits for its turn.
         self._due_since: float | None = None
         #: Since when an outage waits for the lock.
         self._locked_out_since: float | None = None
@@ -107,18 +110,19 @@ class ClusterSender:
         self._followed_tries: dict[tuple[str, str], int] = {}
         #: When each condition was first seen.
         self._began: dict[str, int] = {}
-        #: What servers accepted, by route and message, until the store has it.
-        self._accepted: dict[tuple[str, str], Result] = {}
+        #: The results of messages that servers have accepted, by route and id, until the store has them.
+        self._unwritten: dict[tuple[str, str], Result] = {}
         #: Finished deliveries that their list does not have yet.
         self._unlisted: list[deliveries.Delivery] = []
-        self.outage = outage
+        self.store_failure = store_failure
         self._trouble: str | None = None
         #: Without routes, the record that this node follows in memory once `reported` is asked for.
         self._unsent: Record | None = None
 
     async def run(self) -> None:
         """Send alerts until cancelled."""
-        self._began, self._due_since = {}, None  # other nodes may have sent for a long time
+        self._began = {}  # other nodes may have sent for a long time
+        self._due_since = None
         while True:
             await asyncio.sleep(STEP_SECONDS)
             await self.step()
@@ -127,18 +131,22 @@ class ClusterSender:
         """Send what is due, if it is this node's turn. An error of the store is logged once."""
         trouble = None
         try:
-            if self._live.outage and self._read_at < 0 and not self._live.trouble:  # it rejects only writes
+            rejects_only_writes = self._live.outage and not self._live.trouble
+            if rejects_only_writes and self._changes_read is None:  # the alert about the store needs the routes
                 await self._read()
             if self._live.outage or not self._live.ready:  # an earlier error is not over
                 return
-            await self._follow()
+            await self._catch_up()
+            await self._send_if_due()
         except LockBusy:  # another node sends
             return
         except (StoreError, Malformed) as error:
             trouble = str(error)
-        if trouble != self._trouble:
-            self._trouble = trouble
-            log.warning("alerts-fail error=%s", trouble) if trouble else log.info("alerts-recovered")
+        if trouble and trouble != self._trouble:
+            log.warning("alerts-fail error=%s", trouble)
+        elif trouble != self._trouble:
+            log.info("alerts-recovered")
+        self._trouble = trouble
 
     def sender_names(self) -> list[str]:
         """Return the nodes that take turns to send, sorted. Before the store is read, they are unknown."""
@@ -163,11 +171,11 @@ class ClusterSender:
     @property
     def has_record(self) -> bool:
         """Whether `record` has been read from the store."""
-        return self._read_at >= 0 or self._revision is not None
+        return self._changes_read is not None or self._revision is not None
 
     def known_routes(self) -> Mapping[str, Route] | None:
         """Return the routes, None until they have been read."""
-        return None if self._read_at < 0 else self.routes
+        return None if self._changes_read is None else self.routes
 
     def overview(self) -> Overview:
         """Return the current alerts and the state of the routes, as of the last step."""
@@ -177,33 +185,34 @@ class ClusterSender:
         """Return by id the alerts that were announced and have not ended, or that would be if there were a route."""
         self._unsent = self._unsent or Record()
         known = self._unsent if self._has_no_routes_or_record() else self.record
-        announced = {name: each for name, each in known.alerts.items() if each.message and not each.muted}
+        announced = {name: alert for name, alert in known.alerts.items() if alert.message and not alert.muted}
         if not any(alert.part_of for alert in announced.values()):  # which saves the search for problems
             return announced
         return rows.visible(announced, self.conditions.current())
 
     def _has_no_routes_or_record(self) -> bool:
-        # the cluster log of Proxmox VE needs the record even without routes
+        """Return whether the cluster needs no record. The cluster log of Proxmox VE needs one even without routes."""
         return not self.routes and self.record == Record() and not platform_of(self._store).has_notifications
 
     def _overview(self, known: Record, chosen: Mapping[str, Route]) -> Overview:
+        """Return the overview of a record and of routes, with the alert about the store while that fails."""
         unread = None if self._live.ready else "the agent has not read the cluster store yet"
-        trouble, conditions = self._trouble or unread, self.conditions.current()
+        trouble = self._trouble or unread
+        conditions = self.conditions.current()
         if why := self._live.outage:
             trouble = "the cluster store does not work"
-            conditions = (self.outage.condition(why), *conditions)
-            known = self.outage.into(known) if self.outage.accepted else self.outage.with_results(known)
-        rollout = (each.seen for each in self._live.view.problems(self._wall_clock()) if each.code == "rollout")
+            failure = self.store_failure
+            conditions = (failure.condition(why), *conditions)
+            known = failure.added_to(known) if failure.accepted else failure.with_results(known)
+        problems = self._live.view.problems(self._wall_clock())
+        rollout = next((problem.seen for problem in problems if problem.code == "rollout"), None)
         is_added = any(route.url == routes.PROXMOX for route in chosen.values())
-        return replace(
-            overview(conditions, known, chosen, trouble),
-            rollout=next(rollout, None),
-            suggested=routes.PROXMOX if platform_of(self._store).has_notifications and not is_added else None,
-        )
+        suggested = routes.PROXMOX if platform_of(self._store).has_notifications and not is_added else None
+        return replace(overview(conditions, known, chosen, trouble), rollout=rollout, suggested=suggested)
 
     async def current(self) -> Overview:
         """Return the overview with the routes that the store has now. `step` can be 5 s behind."""
-        if self._read_at < 0 or not self._live.outage:
+        if self._changes_read is None or not self._live.outage:
             try:
                 chosen = await self.read_routes()
                 return self._overview(await record_file.read(self._store), chosen)
@@ -211,59 +220,73 @@ class ClusterSender:
                 return replace(self.overview(), trouble=f"{UNREAD}: {error}", unread=True)
         return self.overview()
 
-    async def _follow(self) -> None:
-        if self._live.file_changes != self._read_at:
-            changes = self._live.file_changes
+    async def _catch_up(self) -> None:
+        """Read the routes and the record if a file has changed, and update what this node keeps only in memory."""
+        changes = self._live.file_changes
+        if changes != self._changes_read:
             await self._read()
-            self._read_at = changes
-        await self.outage.back(self.record)
-        self._unlisted += self.outage.take_deliveries()
-        if self._unsent is not None:
-            if self._has_no_routes_or_record():
-                self._unsent = follow(self._unsent, self._present(self.conditions.current()))
-            else:
-                self._unsent = Record()
-        if self._has_no_routes_or_record() or (self._is_later and self._place()) or self._has_wrong_clock():
-            return
-        if self.routes in ({}, routes.DEFAULT) and routes.FILE in self._live.damaged:  # a node with a copy must send
+            self._changes_read = changes
+        await self.store_failure.forget_if_done(self.record)
+        self._unlisted += self.store_failure.take_deliveries()
+        if self._unsent is not None and self._has_no_routes_or_record():
+            self._unsent = follow(self._unsent, self._observe())
+        elif self._unsent is not None:
+            self._unsent = Record()
+
+    async def _send_if_due(self) -> None:
+        """Send an outage at once, and all else when it is this node's turn. Raises LockBusy, StoreError, Malformed."""
+        if self._must_not_send():
             return
         if later := self.later_senders():
-            await self._send_for(later)
+            await self._retry_for_later_release(later)
             return
-        following = self._next()
+        following = self._next_record()
         if self._has_untried_outage(following) or self._second_tries(following):
             await self._send_outage()
             return
         self._locked_out_since = None
-        if following == self.record and not (self._unlisted or outbox.due(following, int(self._wall_clock()))):
+        has_work = following != self.record or self._unlisted or outbox.due(following, int(self._wall_clock()))
+        if not has_work:
             self._due_since = None
-            return
-        now = self._clock()
-        self._due_since = self._due_since or now
-        # if another node thinks that a current problem is over, it would soon say so
-        is_urgent = any(alert.over and name in self._began for name, alert in self.record.alerts.items())
-        if is_urgent or self._accepted or now - self._due_since >= self._place() * TURN_SECONDS:
+        elif self._is_own_turn():
             self._due_since = None
             async with self._store.lock(record.FILE, wait_seconds=1.0):
                 await self._send()
 
-    def _has_wrong_clock(self) -> bool:
-        """Return whether this node leaves the alerts to the others, because it would keep contradicting them."""
+    def _must_not_send(self) -> bool:
+        """Return whether there is nowhere to send, or this node has to leave the alerts to the others."""
+        if self._has_no_routes_or_record():
+            return True
+        if self._is_record_later and self._place() > 0:
+            return True  # no node can write that record, so each one would send its own copy
         offsets = self._live.fabric.clock_offsets
-        return is_outlier(self._store.node or "", self._sender_columns(), offsets, self._wall_clock())
+        if is_outlier(self._store.node or "", self._sender_columns(), offsets, self._wall_clock()):
+            return True  # with its wrong clock, it would keep contradicting the others
+        # if the store has lost the routes, a node that has a copy of them must send
+        return self.routes in ({}, routes.DEFAULT) and routes.FILE in self._live.damaged
 
-    async def _send_for(self, later: set[str]) -> None:
+    def _is_own_turn(self) -> bool:
+        """Start the wait for the nodes before this one, and return whether it is over or unnecessary."""
+        now = self._clock()
+        self._due_since = self._due_since or now
+        if any(alert.over and name in self._began for name, alert in self.record.alerts.items()):
+            return True  # another node takes a current problem for over, and would soon send its end
+        if self._unwritten:
+            return True  # until the record has these results, another node would repeat their messages
+        return now - self._due_since >= self._place() * TURN_SECONDS
+
+    async def _retry_for_later_release(self, later: set[str]) -> None:
         """Try an outage each time that the nodes with a later release could not deliver it to a route.
 
         Only a success is written to the record. Without that, each affected node would send its own copy.
         """
         running = (column.node for column in self._sender_columns() if has_running_agent(column, self._wall_clock()))
         if self._store.node != min(set(running) - later, default=None):
-            return
+            return  # only the first node with the earlier release tries
         for outage in waiting_outages(self.record):
             for route in filter(self.routes.__contains__, outage.to):
                 refusal = outbox.refusal_of(self.record, route, outage.id)
-                if refusal is None or refusal.reached or (route, outage.id) in self._accepted:
+                if refusal is None or refusal.reached or (route, outage.id) in self._unwritten:
                     continue
                 if refusal.tries > self._followed_tries.get((route, outage.id), 0):
                     self._followed_tries[route, outage.id] = refusal.tries
@@ -271,11 +294,12 @@ class ClusterSender:
                     await self._note(await deliver_once(attempt, self.deliver, self._wall_clock))
 
     def _has_untried_outage(self, known: Record) -> bool:
+        """Return whether no route has accepted the message about an outage, and one has not even been tried."""
         outages = undelivered_outages(known, self.routes)
         return any(outbox.refusal_of(known, route, outage.id) is None for outage in outages for route in outage.to)
 
     def _second_tries(self, known: Record) -> list[Attempt]:
-        """Return the outages that another node has just failed to deliver, perhaps by its own network."""
+        """Return an attempt for each outage that another node has just failed to deliver. Its network may fail."""
         self._failed_here = {failed for failed in self._failed_here if outbox.is_waiting(known, *failed)}
         attempts = []
         for outage in undelivered_outages(known, self.routes):
@@ -287,8 +311,9 @@ class ClusterSender:
         return attempts
 
     async def _send_outage(self) -> None:
-        """Send at once. Without the lock, the record is safe by its revision, but a message can be repeated."""
-        now, self._due_since = self._clock(), None
+        """Send now, even without the lock if its holder seems to have crashed. Raises LockBusy until then."""
+        now = self._clock()
+        self._due_since = None
         try:
             async with self._store.lock(record.FILE, wait_seconds=1.0):
                 await self._send()
@@ -296,7 +321,7 @@ class ClusterSender:
             self._locked_out_since = self._locked_out_since or now
             if now - self._locked_out_since < _LOCK_SECONDS + self._place() * STEP_SECONDS:
                 raise
-            await self._send()
+            await self._send()  # the record is safe by its revision, but a message can be repeated
         self._locked_out_since = None
 
     async def read_routes(self) -> dict[str, Route]:
@@ -315,49 +340,58 @@ class ClusterSender:
         if kept and record.FORM.is_damaged(kept.content):  # the next message replaces it
             copy = await keep_aside(self._store, record.FILE, kept.content)
             log.warning("damaged-file name=%s copy=%s", record.FILE, copy)
-        was_later, self._is_later = self._is_later, record.FORM.is_later(kept.content if kept else None)
-        if not (was_later and self._is_later):
-            self.record = record_file.decode(kept.content if kept else None, grouping.pagers(self.routes))
+        content = kept.content if kept else None
+        was_later = self._is_record_later
+        self._is_record_later = record.FORM.is_later(content)
+        if not (was_later and self._is_record_later):  # else this node goes on with the record in its memory
+            self.record = record_file.decode(content, grouping.pagers(self.routes))
         self._revision = kept.revision if kept else None
 
-    def _present(self, found: tuple[Condition, ...]) -> Now:
-        """Return the current conditions, each with its start."""
-        time_ = int(self._wall_clock())
-        self._began = {each.id: self._began.get(each.id, time_) for each in found if not each.muted}
-        return self._now(tuple(replace(each, since=each.since or self._began.get(each.id)) for each in found))
+    def _observe(self) -> Now:
+        """Return the input of a decision. A condition whose start is unknown begins when this node first saw it."""
+        current = self.conditions.current()
+        now = int(self._wall_clock())
+        self._began = {
+            condition.id: self._began.get(condition.id, now) for condition in current if not condition.muted
+        }
+        dated = (replace(condition, since=condition.since or self._began.get(condition.id)) for condition in current)
+        return self._now(tuple(dated))
 
-    def _next(self) -> Record:
-        """Return the record with all messages that are due now."""
-        now = self._present(self.conditions.current())
-        known = node_impact.handed_over(self.outage.into(self.record), self.sent_alone())
+    def _next_record(self) -> Record:
+        """Return the record with what only this node has so far, and with all messages that are due now."""
+        now = self._observe()
+        known = node_impact.handed_over(self.store_failure.added_to(self.record), self.sent_alone())
         known = outbox.of_routes(known, self.routes)
-        for result in self._accepted.values():
+        for result in self._unwritten.values():
             known = result.noted_in(known)
         return follow(node_impact.adopted(known, now.conditions), now)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
-        columns, nodes = self._live.columns, {name: each.nodes for name, each in self.record.alerts.items()}
+        """Return the input of a decision about these conditions, from the current view of the cluster."""
+        columns = self._live.columns
+        fabric = self._live.fabric
+        nodes_by_alert = {name: alert.nodes for name, alert in self.record.alerts.items()}
+        unknown = (node for node in fabric.unknown if columns[node].doubt or columns[node].published.fabric)
+        without_daemon = (node for node, column in columns.items() if _reports_no_daemon(column, self._wall_clock()))
         return Now(
-            int(self._wall_clock()),
-            conditions,
-            self.routes,
-            frozenset(
-                node for node in self._live.fabric.unknown if columns[node].doubt or columns[node].published.fabric
-            ),
-            lambda former: heir(former, conditions, self._live.fabric.successor, nodes.get(former, ())),
-            self._page("problems"),
-            datetime.now().astimezone().tzinfo or UTC,
-            self._live.name or f"cluster of {min(columns, default=self._store.node)}",
-            self.conditions.harm,
-            self.conditions.expected,
-            frozenset(node for node, each in columns.items() if _reports_no_daemon(each, self._wall_clock())),
-            lambda node: node not in columns,
-            self._live.fabric.is_unmeasured,
+            time=int(self._wall_clock()),
+            conditions=conditions,
+            routes=self.routes,
+            unknown=frozenset(unknown),
+            superseded_by=lambda name: superseded_by(name, conditions, fabric.successor, nodes_by_alert.get(name, ())),
+            page=self._page("problems"),
+            zone=datetime.now().astimezone().tzinfo or UTC,
+            cluster=self._live.name or f"cluster of {min(columns, default=self._store.node)}",
+            harm=self.conditions.harm,
+            expected=self.conditions.expected,
+            without_daemon=frozenset(without_daemon),
+            is_removed=lambda node: node not in columns,
+            is_unmeasured=fabric.is_unmeasured,
             subjects=self.conditions.subjects,
             history_page=self._page("history"),
             queue=self.conditions.queue,
             aftermath=self.conditions.aftermath,
-            replaced=self._live.fabric.stored_notes.replaced,
+            replaced=fabric.stored_notes.replaced,
             has_clock_stepped=self.has_clock_stepped(),
             watched=self.conditions.onsets.watched,
             run_states=lambda guests: run_states(guests, columns),
@@ -370,20 +404,22 @@ class ClusterSender:
         return f"{info.api}/#/{name}" if info and info.api else None
 
     def _place(self) -> int:
-        """Return the number of nodes that send before this one. After a failure, another node is first."""
+        """Return the number of nodes that send before this one."""
         online = sorted(column.node for column in self._sender_columns() if column.online)
-        tries = outbox.tries(self.record, int(self._wall_clock()))
-        place = (online.index(self._store.node) - tries) % len(online) if self._store.node in online else len(online)
-        return min(place, _LAST_PLACE)
+        if self._store.node not in online:
+            return min(len(online), _LAST_PLACE)
+        # each refusal makes the next node the first, because that one may reach the server
+        refusals = outbox.tries(self.record, int(self._wall_clock()))
+        return min((online.index(self._store.node) - refusals) % len(online), _LAST_PLACE)
 
     async def _send(self) -> None:
         """Write the messages that are due to the record, then deliver them. Raises StoreError, Malformed."""
         await self._read()
         before = self.record
-        await self.outage.back(self.record)
-        await self.outage.compare(int(self._wall_clock()))
-        await self._write(self._next())
-        self._accepted.clear()
+        await self.store_failure.forget_if_done(self.record)
+        await self.store_failure.learn_from_others(int(self._wall_clock()))
+        await self._write(self._next_record())
+        self._unwritten.clear()
         await deliver_due(
             partial(self._due, began=self._clock()),
             self.deliver,
@@ -394,7 +430,7 @@ class ClusterSender:
         )
         finished = self._unlisted
         self._unlisted = []
-        if not self._is_later:
+        if not self._is_record_later:
             await alert_deliveries.add(self._store, finished, before, self.record, int(self._wall_clock()))
 
     def _due(self, began: float) -> Iterator[Attempt]:
@@ -409,11 +445,12 @@ class ClusterSender:
     async def _write_news(self) -> None:
         """Write the messages that have become due while a route hangs, so that the others get them."""
         if not self._live.outage:
-            await self._write(self._next())
+            await self._write(self._next_record())
 
     async def _write(self, following: Record) -> None:
+        """Write a changed record to the store, and add its news to the cluster log. Raises StoreError."""
         if following != self.record:
-            if not self._is_later:
+            if not self._is_record_later:
                 self._revision = await self._store.swap(record.FILE, record.encode(following), self._revision)
             # only one node can write this record, so each line comes once
             for line in log_lines(self.record.alerts | self.sent_alone().alerts, following.alerts):
@@ -429,7 +466,7 @@ class ClusterSender:
         else:
             self._failed_here.add((route, message.id))
         if result.delivery or result.reached:  # if the write fails, the next step must not send it again
-            self._accepted[route, message.id] = result
+            self._unwritten[route, message.id] = result
         elif result.attempt.is_early:  # its refusal must not postpone the next regular try
             return
         try:
@@ -437,7 +474,7 @@ class ClusterSender:
         except Conflict:  # such as by a node that hands over its own alerts; another one would repeat the message
             await self._read()
             await self._write(result.noted_in(outbox.of_routes(self.record, self.routes)))
-        self._accepted.pop((route, message.id), None)
-        if not result.delivery and not outbox.is_waiting(self.record, route, message.id):
+        self._unwritten.pop((route, message.id), None)
+        if not result.delivery and not outbox.is_waiting(self.record, route, message.id):  # that was its last try
             last = deliveries.of_message(message, route, "partly" if result.reached else "waiting", message.time)
             self._unlisted.append(deliveries.given_up(last, result.error, result.time))

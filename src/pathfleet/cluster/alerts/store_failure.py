@@ -50,14 +50,14 @@ class Elsewhere(Struct, frozen=True):
     @classmethod
     def of(cls, nodes: Sequence[Elsewhere]) -> Elsewhere:
         """Return the answers of several nodes as one."""
-        return cls(any(each.works for each in nodes), tuple({route for each in nodes for route in each.accepted}))
+        return cls(any(node.works for node in nodes), tuple({route for node in nodes for route in node.accepted}))
 
 
 #: Asks the other nodes.
 Ask = Callable[[], Awaitable[Elsewhere]]
 
 
-class Outage:
+class StoreFailureAlert:
     """The message about a failure of the store. A file in `directory` keeps it over a restart."""
 
     def __init__(self, node: str, deliver: Deliver, ask: Ask, directory: Path | None = None) -> None:
@@ -65,8 +65,8 @@ class Outage:
         self._deliver = deliver
         self._ask = ask
         self._file = KeptFile(directory, "outage", Record(), if_damaged="replace")
-        self._since: int | None = None
-        self._turn = -1
+        self._since: int | None = None  # when this node first noticed the failure
+        self._turn = -1  # the last one that it has handled; turn 0 only prepares the message
         self._deliveries: list[Delivery] = []
         #: The report was prepared without the record, so its number of earlier outages may be out of date.
         self._is_count_old = False
@@ -93,22 +93,24 @@ class Outage:
             await self._step(why, now, nodes, known)
 
     async def _step(self, why: str, now: Now, nodes: Sequence[str], known: Record) -> None:
+        """Act once in each turn: prepare the message, and deliver it if the turn is this node's."""
         self._report, _ = on_this_clock(self._report, now)
-        self._since = min(self._since or now.time, now.time)
+        self._since = min(self._since or now.time, now.time)  # the clock may have been set back
         turn = (now.time - self._since - OUTAGE_SECONDS) // TURN_SECONDS
         if turn < 0 or turn == self._turn or not now.routes:
             return
         self._turn = turn
-        is_next = turn > 0 and (turn - 1) % len(nodes) == nodes.index(self._node)
-        if self._report.alerts and not (is_next and self._report.messages):
+        is_own_turn = turn > 0 and (turn - 1) % len(nodes) == nodes.index(self._node)
+        is_prepared = bool(self._report.alerts)
+        if is_prepared and not (is_own_turn and self._report.messages):
             return
-        other = await self._ask()
-        if other.works:
-            return
-        if not self._report.alerts:
+        others = await self._ask()
+        if others.works:
+            return  # only this node is cut off, and the cluster reports that
+        if not is_prepared:
             await self._keep(self._prepared(why, now, known))
-        self._learn(other.accepted, now.time)
-        if is_next:
+        self._note_accepted(others.accepted, now.time)
+        if is_own_turn:
             await deliver_due(partial(self._due, now), self._deliver, partial(self._note, turn_start=now.time))
 
     def _due(self, now: Now) -> list[Attempt]:
@@ -142,18 +144,18 @@ class Outage:
         condition = self.condition(f"{why}. No other node responded with a working cluster store")
         action = f"run `pathfleet store check` on {self._node}"
         condition = replace(condition, problem=replace(condition.problem, action=action, remedy=_MEANWHILE))
-        found = follow(Record(), replace(now, conditions=(condition,), page=None, history_page=None))
-        cluster = sorted(f"{name} {route.added}" for name, route in now.routes.items())
+        announced = follow(Record(), replace(now, conditions=(condition,), page=None, history_page=None))
+        id_parts = sorted(f"{name} {route.added}" for name, route in now.routes.items())
         if self._is_count_old:  # with the id of an earlier failure, a mail program would hide the message
-            cluster.append(str(now.time // 3600))
-        name = message_id("begin", _ID, str(known.outages), *cluster)
+            id_parts.append(str(now.time // 3600))
+        name = message_id("begin", _ID, str(known.outages), *id_parts)
         return Record(
-            {_ID: replace(found.alerts[_ID], message=name)},
-            tuple(replace(message, id=name) for message in found.messages),
+            {_ID: replace(announced.alerts[_ID], message=name)},
+            tuple(replace(message, id=name) for message in announced.messages),
             outages=known.outages,
         )
 
-    def _learn(self, accepted: Iterable[str], now: int) -> None:
+    def _note_accepted(self, accepted: Iterable[str], now: int) -> None:
         """Note what other nodes sent. They do not report when, so this uses the time of the message."""
         for message in self._report.messages:
             for route in {*accepted}.intersection(message.to):
@@ -163,8 +165,8 @@ class Outage:
         self._report = report
         await self._file.keep(report)
 
-    def into(self, known: Record) -> Record:
-        """Return the record with what could not be written to it, unless another node has done that."""
+    def added_to(self, known: Record) -> Record:
+        """Return the cluster's record with this alert and its waiting message, unless another node has added them."""
         if not self._report.alerts or known.outages != self._report.outages:
             return known
         return replace(
@@ -175,7 +177,7 @@ class Outage:
         )
 
     def with_results(self, known: Record) -> Record:
-        """Return the record with what the routes did with the message, unless it has a later success."""
+        """Return the record with each route's result for this message, unless the record has a later success."""
         for name, state in self._report.routes.items():
             last = known.routes.get(name, RouteState()).accepted or 0
             if state.accepted and state.accepted > last:
@@ -184,16 +186,19 @@ class Outage:
                 known = failing(known, name, state.error, state.failing)
         return known
 
-    async def back(self, known: Record) -> None:
-        """Forget the failure after the store works again, unless the record still needs the report."""
+    async def forget_if_done(self, known: Record) -> None:
+        """Forget the failure after the store works again, unless the cluster's record still needs the alert."""
         async with self._sending:
-            if self._is_count_old and self._report.alerts and _ID not in known.alerts:  # it still needs its end
+            if self._is_count_old and self._report.alerts and _ID not in known.alerts:
+                # with the current count, `added_to` adds the alert, which still needs its end
                 await self._keep(replace(self._report, outages=known.outages))
             self._is_count_old = False
-            if self._report.alerts and (known.outages != self._report.outages or await self._was_never_due()):
+            is_in_record = known.outages != self._report.outages
+            if self._report.alerts and (is_in_record or await self._was_never_due()):
                 await self._keep(Record())
             if not self._report.alerts:
-                self._since, self._turn = None, -1
+                self._since = None
+                self._turn = -1
 
     async def _was_never_due(self) -> bool:
         """Return whether the failure ended before the first turn, and no other node has sent its message."""
@@ -202,7 +207,7 @@ class Outage:
             return False
         return not (await self._ask()).accepted
 
-    async def compare(self, now: int) -> None:
+    async def learn_from_others(self, now: int) -> None:
         """Learn what other nodes sent, before the record takes the message over."""
         if self._report.messages:
-            self._learn((await self._ask()).accepted, now)
+            self._note_accepted((await self._ask()).accepted, now)

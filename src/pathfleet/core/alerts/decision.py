@@ -8,7 +8,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.alerts import clock_steps, deadline, ends, news, rows
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.overflow import fitted
 from pathfleet.core.alerts.record import Alert, Failover, Message, Record
 from pathfleet.core.alerts.situation import Now
@@ -23,14 +22,14 @@ _FAILOVERS_KEPT: Final = 50
 
 
 def follow(record: Record, now: Now) -> Record:
-    """Return the next record, with the messages that are due now."""
+    """Return the next record: each alert in its next state, and with the messages that are due now."""
     record, now = clock_steps.on_this_clock(record, now)
     alerts = record.alerts
-    already_paged = deadline.Paged(alerts, now.time)
-    now = replace(now, conditions=_with_due_times(now.conditions, alerts, already_paged))
+    paged = deadline.Paged(alerts, now.time)
+    now = replace(now, conditions=fitted(deadline.scheduled(now.conditions, paged), alerts))
 
     alerts = rows.observed(alerts, now)
-    alerts, updates = news.with_better_causes(alerts, already_paged, now)
+    alerts, updates = news.with_better_causes(alerts, paged, now)
     # ends come before beginnings, because a row that outlasts a wider one is news
     before_ends = alerts
     alerts, endings = ends.ended(alerts, now)
@@ -46,13 +45,6 @@ def follow(record: Record, now: Now) -> Record:
         reminded=record.reminded | dict.fromkeys(reminders, now.time),
     )
     return _with_failovers(record.alerts, following, now)
-
-
-def _with_due_times(
-    conditions: Sequence[Condition], alerts: rows.Rows, paged: deadline.Paged
-) -> tuple[Condition, ...]:
-    """Return the conditions with the times at which they are due, and combined if the record has no room for all."""
-    return fitted(deadline.scheduled(conditions, paged), alerts)
 
 
 def _in_sending_order(beginnings: Sequence[Message], endings: Sequence[Message]) -> list[Message]:
@@ -71,7 +63,9 @@ def _with_failovers(before: Mapping[str, Alert], record: Record, now: Now) -> Re
     failovers = list(record.failovers)
     for name, alert in before.items():
         is_shared_part = alert.kind in _SHARED_KINDS and mode_of(name) is Mode.DOWN
-        if is_shared_part and not alert.message and name not in current and now.heir(name) is None:
+        if not is_shared_part or alert.message:
+            continue
+        if name not in current and now.superseded_by(name) is None:  # the part is back
             failovers.append(Failover(name, alert.down or alert.title, alert.since, now.time))
     # a flapping part has an alert of its own
     flapping = {cause.subject for cause in map(CauseId.parse, current) if cause.mode is Mode.UNSTEADY}
@@ -84,5 +78,6 @@ def _with_failovers(before: Mapping[str, Alert], record: Record, now: Now) -> Re
 
 
 def _is_summary_due(first: Failover, summarized: int, now: int) -> bool:
+    """Return whether the first failover is an hour old, and the last summary a day."""
     # a clock that was set back must not hold the summary for longer
     return abs(now - first.end) >= _GATHER_SECONDS and abs(now - summarized) >= _DAY_SECONDS

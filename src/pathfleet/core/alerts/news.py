@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import deadline, failed_io_timing, grouping, record
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message
-from pathfleet.core.alerts.rows import Rows, heirs, titled, visible
+from pathfleet.core.alerts.rows import Rows, superseding_ids, titled, visible
 from pathfleet.core.alerts.situation import LOCAL, Now, item_of
 from pathfleet.core.alerts.state import State, in_state, state_of
 from pathfleet.core.alerts.text import outcome, wording
@@ -86,10 +86,10 @@ def announced(rows: Rows, before_ends: Rows, now: Now) -> tuple[Rows, list[Messa
     if not routes_by_row:
         return rows, []
     after = rows | {name: _as_sent(rows[name], conditions[name], before_ends, now) for name in routes_by_row}
-    newly_hidden = {name: heir for name, heir in heirs(rows, now).items() if not rows[name].part_of}
+    newly_hidden = {name: wider for name, wider in superseding_ids(rows, now).items() if not rows[name].part_of}
     messages = []
     for batch in grouping.batches(routes_by_row, after, now.routes):
-        included = [rows[name] for name, heir in newly_hidden.items() if heir in batch.rows]
+        included = [rows[name] for name, wider in newly_hidden.items() if wider in batch.rows]
         messages.append(wording.beginning(batch.rows, batch.to, now, included))
     message_ids = {item.id: message.id for message in reversed(messages) for item in message.alerts}
     for name, routes in routes_by_row.items():
@@ -161,7 +161,7 @@ def _is_announced_as_down(name: str, rows: Rows, now: Now) -> bool:
     cause = CauseId.parse(name)
     if cause.mode is not Mode.UNSTEADY:
         return False
-    failure = now.heir(cause.subject)
+    failure = now.superseded_by(cause.subject)
     return failure != name and failure in rows and bool(rows[failure].message)
 
 

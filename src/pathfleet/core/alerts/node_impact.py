@@ -1,7 +1,7 @@
 """The alerts that a node sends about itself without the store, and how the cluster continues them.
 
 A node has at most two: one about LUNs that it cannot use, and one about failed I/O. They have no `cause`, because
-one node cannot tell its own cables from the array.
+one node cannot tell its own cables from the array. Here, `own` is such an alert, and `shared` the cluster's record.
 """
 
 from __future__ import annotations
@@ -69,45 +69,57 @@ def waiting_seconds(condition: Condition) -> int:
 
 
 def joined(conditions: Sequence[Condition], node: str, examined: Examined, *, has_store: bool = False) -> Condition:
-    """Return the conditions with one `own_id` as one that is due now."""
+    """Return the node's own alert for its conditions with one `own_id`, as a condition that is due now."""
     first = conditions[0]
-    title = first.title
-    sentences = [f"{harm.text}." for harm in harm_of(conditions, examined) if harm.severity == "error"]
-    if first.kind == IO_FAILED:
-        title = subjects([first], examined, {}, {})[first.id]
-        sentences = []
-    elif worst := headline(problems_of(conditions), examined):
-        title = f"{worst.text}: {worst.guests}" if worst.guests else worst.text
-    impacts = [condition.impact for condition in conditions if condition.impact]
-    users = frozenset(_union(impact.users for impact in impacts))
-    impact = Impact(
-        places=frozenset(_union(impact.places for impact in impacts)),
-        users=users,
-        overdue=users,
-        nodes=frozenset(_union(impact.nodes for impact in impacts)),
-        guests=frozenset(_union(impact.guests for impact in impacts)),
-        luns=frozenset(_union(impact.luns for impact in impacts)),
-        without_map=frozenset(_union(impact.without_map for impact in impacts)),
-        lost={node: frozenset(_union(impact.lost.get(node, ()) for impact in impacts))},
-        onset=min((impact.onset for impact in impacts if impact.onset), default=None),
-    )
-    alone = (_LATE if has_store else _ALONE).format(node=node)
-    certain = [problem for problem in problems_of(conditions) if _is_certain(problem)]
+    title = _title(conditions, examined)
+    why_alone = _LATE if has_store else _ALONE
+    remedy = f"{why_alone} {_REMEDY}".format(node=node)
+    certain = list(filter(_is_certain, problems_of(conditions)))
     action = certain[0].action if certain else _UNKNOWN_ACTION.format(node=node)
-    remedy = f"{alone} {_REMEDY.format(node=node)}"
+    impact = _joined_impact(conditions, node)
+    guests = dict.fromkeys(condition.guests for condition in conditions if condition.guests)
     own = Condition(
         problem=only_for_alert(own_id(first, node) or first.id, "error", title, remedy, nodes=(node,), action=action),
         kind=IO_FAILED if first.kind == IO_FAILED else "luns-failed",
         luns=_union(condition.luns for condition in conditions),
         impact=impact,
         marks=_union(condition.marks for condition in conditions),
-        effect=" ".join(sentences) or first.effect,
-        guests=" ".join(dict.fromkeys(condition.guests for condition in conditions if condition.guests)),
+        guests=" ".join(guests),
         check=first.check,
     )
+    if first.kind == IO_FAILED:  # it blames no part of the SAN, so it keeps its own explanation
+        return replace(own, effect=first.effect, diagnosis=first.diagnosis)
+    effect = " ".join(f"{harm.text}." for harm in harm_of(conditions, examined) if harm.severity == "error")
+    own = replace(own, effect=effect or first.effect, diagnosis=_diagnosis(certain, node))
+    return replace(own, beside_harm="", guest_names=tuple(sorted(impact.guests)))
+
+
+def _title(conditions: Sequence[Condition], examined: Examined) -> str:
+    """Return the title of a node's own alert. It names the worst harm, because the cause is uncertain."""
+    first = conditions[0]
     if first.kind == IO_FAILED:
-        return replace(own, diagnosis=first.diagnosis)
-    return replace(own, beside_harm="", guest_names=_union([impact.guests]), diagnosis=_diagnosis(certain, node))
+        return subjects([first], examined, {}, {})[first.id]
+    if worst := headline(problems_of(conditions), examined):
+        return f"{worst.text}: {worst.guests}" if worst.guests else worst.text
+    return first.title
+
+
+def _joined_impact(conditions: Iterable[Condition], node: str) -> Impact:
+    """Return the impacts of some conditions on a node as one. Its users are overdue, so that it is sent at once."""
+    impacts = [condition.impact for condition in conditions if condition.impact]
+    whole = Impact(places=frozenset(), lost={node: frozenset()})
+    for impact in impacts:
+        whole = Impact(
+            places=whole.places | impact.places,
+            users=whole.users | impact.users,
+            nodes=whole.nodes | impact.nodes,
+            guests=whole.guests | impact.guests,
+            luns=whole.luns | impact.luns,
+            without_map=whole.without_map | impact.without_map,
+            lost={node: whole.lost[node].union(impact.lost.get(node, ()))},
+        )
+    onset = min((impact.onset for impact in impacts if impact.onset), default=None)
+    return replace(whole, overdue=whole.users, onset=onset)
 
 
 def _is_certain(problem: Problem) -> bool:
@@ -134,19 +146,27 @@ def waiting_routes(shared: Record, own: Condition) -> set[str]:
 
 def announcements(shared: Record, own: Condition) -> list[Alert]:
     """Return the cluster's announced errors about a node's impact, or none if they lack a part of it."""
-    errors = (alert for alert in shared.alerts.values() if alert.message and alert.severity == "error")
-    lasting = (alert for alert in errors if state_of(alert) not in CLOSING and not is_dormant(alert, shared.alerts))
-    alerts = [alert for alert in lasting if any(_is_about(item, own) for item in alert.items)]
-    if own.kind == IO_FAILED:  # an acknowledged alert covers no later failure
-        alerts = [alert for alert in alerts if not alert.muted or {*alert.marks}.issuperset(own.marks)]
-    if users_of(own) and all(alert.impact for alert in alerts):
-        is_complete = users_of(own).issubset(_union(split(alert.impact) for alert in alerts))
-    elif own.marks:  # a large record has no `impact`
-        is_complete = {*own.marks}.issubset(_union(alert.marks for alert in alerts))
-    else:
-        luns = _union(alert.items[0].luns for alert in alerts)
-        is_complete = len(luns) >= LUNS_KEPT or {*own.luns}.issubset(luns)
-    return alerts if is_complete else []
+    alerts = []
+    for alert in shared.alerts.values():
+        if not alert.message or alert.severity != "error":
+            continue
+        if state_of(alert) in CLOSING or is_dormant(alert, shared.alerts):
+            continue  # an alert that is about to end, or part of a muted one, covers no further outage
+        if own.kind == IO_FAILED and alert.muted and not set(alert.marks).issuperset(own.marks):
+            continue  # an acknowledged alert covers no later failure
+        if any(_is_about(item, own) for item in alert.items):
+            alerts.append(alert)
+    return alerts if _have_whole_impact(alerts, own) else []
+
+
+def _have_whole_impact(alerts: Sequence[Alert], own: Condition) -> bool:
+    """Return whether some alerts together have all of a node's impact: its users, or else its marks, or its LUNs."""
+    if users_of(own) and all(alert.impact for alert in alerts):  # a large record has no `impact`
+        return users_of(own).issubset(_union(split(alert.impact) for alert in alerts))
+    if own.marks:
+        return set(own.marks).issubset(_union(alert.marks for alert in alerts))
+    luns = _union(alert.items[0].luns for alert in alerts)
+    return len(luns) >= LUNS_KEPT or set(own.luns).issubset(luns)  # a list that was cut may have had them all
 
 
 def is_in_cluster_record(shared: Record, own: Condition) -> bool:
@@ -173,13 +193,16 @@ def is_silenced(condition: Condition, node: str, mutes: Iterable[Mute]) -> bool:
     """Return whether an admin has muted an impact. The cluster may have had another cause for the same LUNs."""
     if condition.muted or condition.kind == IO_FAILED or not condition.luns:
         return condition.muted
-    of_errors = (mute for mute in mutes if mute.accepted == "error" and mute.code in _CAUSES_OF_OUTAGES)
-    covering = (mute for mute in of_errors if mute.covers_outage({node: frozenset(condition.luns)}))
-    on_node = (cells.luns for mute in covering for cells in mute.affected if node in cells.nodes)
-    return {*_union(on_node)}.issuperset(condition.luns)
+    muted_luns = set[str]()
+    for mute in mutes:
+        accepts_outage = mute.accepted == "error" and mute.code in _CAUSES_OF_OUTAGES
+        if accepts_outage and mute.covers_outage({node: frozenset(condition.luns)}):
+            muted_luns.update(*(cells.luns for cells in mute.affected if node in cells.nodes))
+    return muted_luns.issuperset(condition.luns)
 
 
 def _is_about(item: Item, own: Condition) -> bool:
+    """Return whether an alert of the cluster reports the same kind of impact on the same node as `own`."""
     (node,) = own.nodes
     # a large record has no nodes in its items
     return own_id(item, node) == own.id and (node in item.nodes or not item.nodes)
@@ -201,64 +224,68 @@ def adopted(shared: Record, conditions: Sequence[Condition]) -> Record:
     for name, own in shared.alerts.items():
         if not name.startswith((_PATHS, _FAILED_IO)) or own.part_of:
             continue
-        node = name.partition(":")[2]
-        candidates = [condition for condition in conditions if own_id(condition, node) == name]
-        heirs = [condition for condition in candidates if node in condition.nodes and _overlaps(condition, own)]
-        settled = [
-            condition for condition in heirs if condition.settled or (condition.impact and condition.impact.overdue)
-        ]
-        if settled and not _predates(settled[0], own, alerts.get(settled[0].id)):
+        candidates = [condition for condition in conditions if _can_continue(condition, name, own)]
+        successor = next((condition for condition in candidates if condition.is_settled_or_overdue), None)
+        if successor and not _lacks_latest_failure(successor, own, alerts.get(successor.id)):
             del alerts[name]
-            alerts |= _continued(name, own, settled[0], alerts.get(settled[0].id))
-        elif heirs:
+            alerts |= _continued(name, own, successor, alerts.get(successor.id))
+        elif candidates:  # the outage goes on, so the node's alert stays open until one of them can take it over
             alerts[name] = replace(own, over=None)
     return replace(shared, alerts=alerts)
 
 
-def _overlaps(condition: Condition, own: Alert) -> bool:
-    luns = {wwid for item in own.items for wwid in item.luns}
+def _can_continue(condition: Condition, name: str, own: Alert) -> bool:
+    """Return whether a problem of the cluster has the same kind of impact, node and LUNs as a node's own alert."""
+    node = name.partition(":")[2]
+    if own_id(condition, node) != name or node not in condition.nodes:
+        return False
+    luns = {wwid for item in own.items for wwid in item.luns}  # a large record has none
     return not luns or not condition.luns or not luns.isdisjoint(condition.luns)
 
 
-def _predates(heir: Condition, own: Alert, alert: Alert | None) -> bool:
+def _lacks_latest_failure(successor: Condition, own: Alert, alert: Alert | None) -> bool:
     """Return whether failed I/O only looks acknowledged, because the report with the node's failure is not in yet."""
-    if heir.kind != IO_FAILED or not heir.muted or alert is None or not alert.muted:
+    if successor.kind != IO_FAILED or not successor.muted or alert is None or not alert.muted:
         return False
-    return {*alert.marks}.issuperset(heir.marks) and not {*alert.marks}.issuperset(own.marks)
+    return {*alert.marks}.issuperset(successor.marks) and not {*alert.marks}.issuperset(own.marks)
 
 
-def _continued(name: str, own: Alert, heir: Condition, alert: Alert | None) -> dict[str, Alert]:
-    """Return the `alert` of a problem after it has taken over the alert of a node. With two keys, both stay."""
-    if alert is None or not alert.message:
-        items = tuple(replace(item, id=heir.id, kind=heir.kind, cause=heir.cause) for item in own.items)
-        return {heir.id: replace(own, kind=heir.kind, title=heir.title, down=heir.down, items=items, over=None)}
+def _continued(name: str, own: Alert, successor: Condition, alert: Alert | None) -> dict[str, Alert]:
+    """Return by id the rows that result when a problem of the cluster takes over a node's `own` alert.
+
+    `alert` is the row that the problem has so far. The row of the node stays as its part if it has another key.
+    """
+    if alert is None or not alert.message:  # the node's message becomes the announcement of the problem
+        items = tuple(replace(item, id=successor.id, kind=successor.kind, cause=successor.cause) for item in own.items)
+        row = replace(own, kind=successor.kind, title=successor.title, down=successor.down, items=items, over=None)
+        return {successor.id: row}
     if alert.severity != "error" or state_of(alert) is not State.OPEN:
-        alert = _reopened(alert, own, heir)
+        alert = _reopened(alert, own, successor)
     wider = replace(
         alert,
         nodes=_union((alert.nodes, own.nodes)),
         marks=_union((alert.marks, own.marks)),
         marked=alert.marked and max(alert.marked, own.marked or 0),
-        impact=alert.impact and packed({*split(alert.impact), *split(own.impact)}),
+        impact=alert.impact and packed({*split(alert.impact), *split(own.impact)}),  # an unknown one stays unknown
         to=_union((alert.to, own.to)),
     )
-    has_own_key = {item.key for item in own.items} <= {item.key for item in alert.items}
-    if has_own_key:
-        return {heir.id: wider}
-    return {heir.id: wider, name: replace(own, part_of=heir.id)}
+    has_same_incident = {item.key for item in own.items} <= {item.key for item in alert.items}
+    if has_same_incident:
+        return {successor.id: wider}
+    return {successor.id: wider, name: replace(own, part_of=successor.id)}
 
 
-def _reopened(alert: Alert, own: Alert, heir: Condition) -> Alert:
+def _reopened(alert: Alert, own: Alert, successor: Condition) -> Alert:
     """Return a muted, milder or ending alert as an open error. Only the node's impact counts as announced."""
 
     def as_error(item: Item) -> Item:
-        return replace(item, severity="error", title=heir.title) if item.id == heir.id else item
+        return replace(item, severity="error", title=successor.title) if item.id == successor.id else item
 
     return replace(
         alert,
-        title=heir.title,
+        title=successor.title,
         severity="error",
-        since=own.since if heir.kind == IO_FAILED else alert.since,
+        since=own.since if successor.kind == IO_FAILED else alert.since,
         items=tuple(map(as_error, alert.items)),
         impact=own.impact,
         marked=own.marked or alert.marked,

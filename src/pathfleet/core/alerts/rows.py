@@ -1,6 +1,6 @@
 """The rows of the record: one for each alert, from its first sighting until its end is sent.
 
-Each row moves through the states of `state.py` by its own evidence. A wider failure, its *heir*, can hide its problem.
+Each row moves through the states of `state.py` by its own evidence. A wider failure can hide its problem.
 The row then stays, and is `part_of` the wider one. So it is no news if its problem shows again, and it gets its end.
 """
 
@@ -139,10 +139,10 @@ def _sighting_of_absent(name: str, row: Alert, now: Now) -> Sighting:
         return Sighting.UNKNOWN
     if _problem_with_same_harm(name, row, now):  # its users still suffer, whatever became of its cause
         return Sighting.UNKNOWN
-    heir = now.heir(name)
-    if heir is None:  # it is repaired
+    wider = now.superseded_by(name)
+    if wider is None:  # it is repaired
         return Sighting.GONE
-    if heir == name and _is_given_up(row, now):  # it still fails, but an admin has decommissioned its paths
+    if wider == name and _is_given_up(row, now):  # it still fails, but an admin has decommissioned its paths
         return Sighting.GONE
     # it still fails, or is hidden by a wider problem
     return Sighting.HARMLESS if _has_lost_its_harm(name, row, now) else Sighting.UNKNOWN
@@ -207,29 +207,29 @@ def _may_have_lost_on(node: str, item: Item, condition: Condition) -> bool:
     return node in impact.lost and _may_have_any(item, impact.lost[node])
 
 
-def heirs(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
+def superseding_ids(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
     """Return for each announced row whose problem is hidden the id of the current problem that includes it."""
     present = {condition.id for condition in now.conditions}
     by_row = {}
     for name, row in rows.items():
         if name in present or not row.message:
             continue
-        heir = now.heir(name)
-        if heir not in present:
-            heir = _problem_with_same_harm(name, row, now)
-        if heir:
-            by_row[name] = heir
+        wider = now.superseded_by(name)
+        if wider not in present:
+            wider = _problem_with_same_harm(name, row, now)
+        if wider:
+            by_row[name] = wider
     return by_row
 
 
 def with_included_rows(rows: Mapping[str, Alert], now: Now) -> Rows:
-    """Return the rows, with each hidden one as `part_of` its heir if that is announced."""
+    """Return the rows, with each hidden one as `part_of` the wider row if that is announced."""
     muted = {condition.id for condition in now.conditions if condition.muted}
     after = dict(rows)
-    for name, heir in heirs(rows, now).items():
-        if heir in rows and heir not in muted and _can_include(rows[heir], rows[name]):
-            after[name] = replace(after[name], part_of=heir)
-            after[heir] = replace(after[heir], part_of=None)  # else two rows could hide each other
+    for name, wider in superseding_ids(rows, now).items():
+        if wider in rows and wider not in muted and _can_include(rows[wider], rows[name]):
+            after[name] = replace(after[name], part_of=wider)
+            after[wider] = replace(after[wider], part_of=None)  # else two rows could hide each other
     return after
 
 

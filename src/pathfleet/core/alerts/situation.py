@@ -37,40 +37,31 @@ def _titles(conditions: Sequence[Condition]) -> dict[str, str]:
 
 
 class Now(Struct, frozen=True):
-    """What a decision depends on. `time`: epoch seconds. `unknown`: nodes whose state is unknown.
+    """All that a decision depends on. Its functions work out details only when an alert needs them."""
 
-    `heir` returns the id of the condition that includes a former one, the former id if its end is unknown, or None if
-    it ended. `page`: the address of the web UI. `cluster`: its name. `harm` returns that of some conditions.
-    `expected` returns what is expected of the LUNs of an alert. `without_daemon`: nodes whose agents report that
-    multipathd does not work. `is_removed` returns whether a node is no longer in the cluster. `is_unmeasured`
-    returns whether a former condition is a slow part that no I/O has shown to be fast again.
-    `subjects` returns those of some conditions by id, the worst first.
-    `history_page`: the address of the incidents in the web UI. `queue` returns what happens to the I/O of some
-    conditions, and `aftermath` what is known of the I/O of an interruption. `replaced`: by id, when an admin marked
-    a part as replaced. `has_clock_stepped`: the time of day of this node has just been set. `watched`: as in
-    `Onsets`. `run_states` returns those of some guests.
-    """
-
-    time: int
+    time: int  # epoch seconds
     conditions: tuple[Condition, ...]
     routes: Mapping[str, Route]
-    unknown: frozenset[str] = frozenset()
-    heir: Callable[[str], str | None] = lambda _: None
-    page: str | None = None
+    unknown: frozenset[str] = frozenset()  # the nodes whose state is unknown
+    #: Returns the id of the condition that includes a former one, its own if its end is unknown, or None if it ended.
+    superseded_by: Callable[[str], str | None] = lambda _: None
+    page: str | None = None  # the address of the problems in the web UI
     zone: tzinfo = UTC
-    cluster: str = ""
+    cluster: str = ""  # its name
     harm: Callable[[Collection[Condition]], Sequence[Harm]] = lambda _: ()
-    expected: Callable[[Item], Expected] = lambda _: ()
-    without_daemon: frozenset[str] = frozenset()
-    is_removed: Callable[[str], bool] = lambda _: False
+    expected: Callable[[Item], Expected] = lambda _: ()  # returns what is expected of the LUNs of an alert now
+    without_daemon: frozenset[str] = frozenset()  # the nodes whose agents report that multipathd does not work
+    is_removed: Callable[[str], bool] = lambda _: False  # returns whether a node is no longer in the cluster
+    #: Returns whether a former condition is a slow part that no I/O has shown to be fast again.
     is_unmeasured: Callable[[str], bool] = lambda _: False
-    subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = _titles
-    history_page: str | None = None
+    subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = _titles  # returns them by id, the worst first
+    history_page: str | None = None  # the address of the incidents in the web UI
+    #: Returns whether the I/O of some conditions is queued or fails.
     queue: Callable[[Collection[Condition]], ProblemImpact] = lambda _: ProblemImpact("", ())
     aftermath: Callable[[Interruption], Aftermath] = lambda interruption: Aftermath(unwatched=interruption.nodes)
-    replaced: Mapping[str, int] = {}
-    has_clock_stepped: bool = False
-    watched: Mapping[str, int] = {}
+    replaced: Mapping[str, int] = {}  # by id, when an admin marked a part as replaced
+    has_clock_stepped: bool = False  # the time of day of this node has just been set
+    watched: Mapping[str, int] = {}  # by node, since when a change would have been seen at once
     run_states: Callable[[Collection[Guest]], Mapping[Guest, RunState]] = lambda _: {}
 
 

@@ -1,7 +1,7 @@
 """The end of an alert says what has become of its guests, and paused guests page once."""
 
 from pathfleet.core.alerts.aftermath import run_states
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.alerts.text.subjects import subjects
 from pathfleet.core.report.users import DEAD_DISK, GUEST, User
 from tests.core.alerts.made_up import made_up

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.alerts.text.subjects import subjects
 from pathfleet.core.doctor.diagnosis import acceptance, problems
 from pathfleet.core.doctor.findings import Examined

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.alerts import routes
-from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.doctor import local, mutes
 from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.facts.node_facts import ConfFile

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import delay_of
+from pathfleet.core.alerts.from_problems import delay_of
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harmed import Harmed, Victims, used_luns
 from pathfleet.core.doctor.io_errors.incidents import Incident
