@@ -33,6 +33,12 @@ def old(module):
     return released.module_at("f6310d57", module.replace(".", "._", 1))
 
 
+def current(module):
+    """Return a module of this source by its name in the releases, which have the history in each layer."""
+    layer, _, name = module.split(".")
+    return released.old(None, f"features.history.{layer}.{name}")
+
+
 def previous(module):
     return released.old(VERSION, module)
 
@@ -61,7 +67,7 @@ def sent(page, kind):
     return msgspec.json.decode(msgspec.json.encode(page), type=kind)
 
 
-def answers(db, module=lambda name: released.old(None, name)):
+def answers(db, module=current):
     """Return the entries, and the outages with each filter, as this release or another one reads them."""
     now, wanted = continuation.end(db), module("core.history.faults").Wanted
     entries, _ = module("agent.history.tables").find(db, module("core.history.changes").Query(0, each=True), now)
