@@ -4,6 +4,12 @@ Exit codes of all commands: 0 done; 1 to 4 the result of a check (degraded, fail
 64 wrong usage; 69 not done, because something is missing or prevents it; 78 invalid setting (sysexits.h);
 130 interrupted; 141 output closed by its reader. After an unexpected error or on a full disk, `audit` and `--one-line`
 exit with 3, and all others with 69.
+
+To add a command, write a module with its name in the folder of its subject, list it in the tables of this file, and
+add a row to `tests/store/common/test_commands.py`. A subcommand is a row in the `LazyGroup` of its command.
+
+A command must start quickly, which `tests/cli/client/test_start.py` and `tests/test_imports.py` check. So let the
+agent compute its answer (`api/view/answers.py`), and keep the type of that answer apart from the code that makes it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""The cluster store: open the configured engine, and change its files. `common/contract.py` describes a store."""
+"""The cluster store: open the configured engine, and change its files. `common/contract.py` describes a store.
+
+To add an engine, write one folder here that implements `Store`, and add it to `open_store` and to the fixture in
+`tests/store`. It can inherit `Extras` to filter reads or to check itself.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Requests to the API of the agent on another node."""
+"""Requests to the API of the agent on another node.
+
+A query probes a node that is late, and gives it up unless it shows a sign of life. A task waits, because it can be the
+check of a change.
+"""
 
 from __future__ import annotations
 

@@ -8,6 +8,9 @@ formats of Proxmox VE's clients. The result becomes the `data` of the response, 
 
 An operation that changes something has the parameter `dry-run`, may have `force`, and hands `call.consent` to the
 function that makes the change. The response then has that function's `plan`, and the query can have `plan-digest`.
+
+Add a new operation to the `OPERATIONS` of its module, which `routes.py` collects. Then run `tools/write_openapi.py`
+and `tools/write_reference.py`.
 """
 
 from __future__ import annotations

@@ -8,6 +8,8 @@ takes a `Consent`, and gives it the function that makes its plan:
 
 A function with a lock or a compare-and-swap puts its first plan to `allows`, without the lock. It then plans again
 under the lock, passes that plan to `check`, and carries it out. Only a plan that never asks needs no second one.
+
+Each command or route that changes something needs a row in `tests/truth/test_consent.py`.
 """
 
 from __future__ import annotations

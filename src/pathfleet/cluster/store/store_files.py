@@ -1,4 +1,8 @@
-"""All files of the store: what they contain, and whether they are damaged."""
+"""All files of the store: what they contain, and whether they are damaged.
+
+A new file needs a `Form` of `stored.py` and an entry here. If nodes keep copies of it, add it to
+`core/wire/losses.py`. If the agent writes it on Proxmox VE, allow that in `executor/platform/store_work.py`.
+"""
 
 from __future__ import annotations
 

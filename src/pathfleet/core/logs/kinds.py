@@ -3,6 +3,9 @@
 A pattern matches from the start of a message, and its named groups fill the fields of an event. Some messages of the
 kernel begin with the name of a program, which any user can choose, and end with that of a file. So no pattern that can
 raise a problem skips arbitrary text.
+
+A test shows whether the filter in the script of audits passes a new kind. A message that only explains a pasted log
+belongs in `hints.py`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
 """The tasks that a node's executor runs as root, with their results.
 
 A task is sent as a JSON document `{"task": NAME, …}`, see `core.storage.messages`.
+
+To add a task, define it here, and carry it out in the folder of its subject in `executor/`.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 Only INQUIRY is free of effects. Any other command takes a pending unit attention, such as "registrations preempted",
 away from the user of the disk (SAM-4, 5.14). So those go only to paths of maps, which multipathd checks in that way.
+
+A new command needs a row in docs/reference/disks.md.
 """
 
 from __future__ import annotations
