@@ -13,7 +13,7 @@ from pathfleet.cluster.client.node_tasks import InUse, Silent
 from pathfleet.cluster.storage.guard import plan_for, who_may_use
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.cluster.storage.retire import retire
-from pathfleet.cluster.storage.retire_plan import remarks_of, scope_of
+from pathfleet.cluster.storage.retire_plan import find_scope, remarks_before_unmapping
 from pathfleet.cluster.store import locks
 from pathfleet.cluster.view import forgotten
 from pathfleet.core.report import users
@@ -68,7 +68,7 @@ async def test_a_lun_that_only_some_paths_deny_may_still_exist(stale, warnings):
     san = San({"a": Host(usable=0, stale=stale)})
     async with opened(san) as store:
         (usage,) = await who_may_use(store, san, [Target((WWID,))])
-    assert ["may still exist" in text for text in remarks_of(usage)] == [True] * warnings
+    assert ["may still exist" in text for text in remarks_before_unmapping(usage)] == [True] * warnings
 
 
 ONLY_LUNS = "multipath: san\n"
@@ -116,7 +116,7 @@ async def test_a_last_known_user_keeps_its_lun(without):
         await falls_silent(store, "guest", "VM web")
         if not without:
             await forgotten.remove(store, "b", 1)
-            assert (await scope_of(store, WWID, without=(), only=["a"])).keeping == ("b",)
+            assert (await find_scope(store, WWID, without=(), only=["a"])).keeping == ("b",)
         with pytest.raises(Dangerous, match="VM web"):
             await retire(store, san, WWID, Consent(), Told(), without=without)
         with pytest.raises(Dangerous, match="VM web"):
@@ -232,7 +232,7 @@ async def test_free_does_not_spend_the_time_of_its_lock_on_the_reports_of_all_no
 def test_retire_warns_of_a_physical_volume_in_a_partition(names, warnings):
     use = MapUse("dm-3", usable=2, links=tuple(f"/dev/disk/by-id/{name}" for name in names))
     usage = Usage(Target(("36",)), {"a": use})
-    assert ["a partition of the LUN" in text for text in remarks_of(usage)] == [True] * warnings
+    assert ["a partition of the LUN" in text for text in remarks_before_unmapping(usage)] == [True] * warnings
 
 
 LUN, DATA = Target((WWID,)), Target((WWID,), volume="vms/data")

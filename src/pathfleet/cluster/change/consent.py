@@ -48,7 +48,7 @@ class Consent:
         if self.dry_run or plan.no_change:
             return False
         self.refuse_dangers(plan)
-        if self.digest is not None:
+        if self.digest is not None:  # the client has confirmed the plan of a dry run
             if not plan.is_covered_by(self.digest):
                 raise PlanChanged(plan, [])
             self._confirmed = plan
@@ -64,7 +64,7 @@ class Consent:
         if not self.has_asked:
             return True
         current = await plan_it()
-        if current.no_change:
+        if current.no_change:  # another admin has made the change meanwhile
             return self.allows(current)
         self.check(current)
         return True
@@ -77,8 +77,9 @@ class Consent:
         self.refuse_dangers(plan)
         if plan.no_change:
             return
-        is_unanswered = bool(plan.question) and not self.yes
-        shown = self._confirmed or (self.plan if is_unanswered else None)
+        shown = self._confirmed
+        if shown is None and plan.question and not self.yes:
+            shown = self.plan  # the first plan asked nothing, so this question is unanswered
         if shown and (news := plan.beyond(shown)):
             raise PlanChanged(plan, news)
 

@@ -18,7 +18,7 @@ async def note_removal(store: Store, kind: str, name: str) -> None:
 async def hint_for_gone(store: Store, kind: str, name: str, known: Collection[str]) -> str:
     """Return the hint for an object to remove that does not exist. Raises NotFound for a likely typo, StoreError."""
     if _key(kind, name) in await record.retired_luns(store):
-        return ""
+        return ""  # it was removed before, so this is a repeat
     if meant := typed_names.misspelled(name, known):
         raise NotFound(f"{kind} {name[:100]!r} does not exist, nothing was changed (did you mean {meant}?)")
     return typed_names.hint_for_gone(name, known)

@@ -29,13 +29,15 @@ async def cautions(store: Store, wwid: str | None = None) -> BadTime:
 
 def cautions_in(view: View, wwid: str | None = None) -> BadTime:
     """Return the same as `cautions` for a view that is read already."""
-    clauses = dict((*_windows(view), *_luns(view, wwid)))
-    if not clauses:
+    reasons_by_clause = dict((*_open_windows(view), *_troubled_paths(view, wwid)))
+    if not reasons_by_clause:
         return BadTime()
-    return BadTime(("; ".join(clauses),), tuple(chain.from_iterable(clauses.values())))
+    reasons = tuple(chain.from_iterable(reasons_by_clause.values()))
+    return BadTime(warnings=("; ".join(reasons_by_clause),), reasons=reasons)
 
 
-def _windows(view: View) -> Iterator[tuple[str, list[str]]]:
+def _open_windows(view: View) -> Iterator[tuple[str, list[str]]]:
+    """Yield the clause of the warning about maintenance, with a reason for each window."""
     if view.fabric.windows_trouble:
         doubt = "it is not known whether a maintenance window is open"
         yield f"{doubt}: {view.fabric.windows_trouble}", [doubt]
@@ -44,22 +46,25 @@ def _windows(view: View) -> Iterator[tuple[str, list[str]]]:
         yield f"in maintenance: {some(subjects)}", [f"in maintenance: {subject}" for subject in subjects]
 
 
-def _luns(view: View, only: str | None) -> Iterator[tuple[str, list[str]]]:
-    noticed = view.noticed
-    cells = [
-        (node, wwid, cell)
-        for node, of_node in noticed.cells.items()
-        for wwid, cell in of_node.items()
-        if only in (None, wwid)
-    ]
-    if lacking := [(node, view.matrix.labels.get(wwid, wwid)) for node, wwid, cell in cells if _lacks_paths(cell)]:
-        nodes, luns = (in_order({*names}) for names in zip(*lacking, strict=True))
+def _troubled_paths(view: View, only_wwid: str | None) -> Iterator[tuple[str, list[str]]]:
+    """Yield the clauses of the warning about failed and unknown paths, with a reason for each node and LUN."""
+    degraded_nodes, degraded_luns, unknown_nodes = set(), set(), set()
+    for node, cells in view.noticed.cells.items():
+        for wwid, cell in cells.items():
+            if only_wwid not in (None, wwid):
+                continue
+            if _lacks_paths(cell):
+                degraded_nodes.add(node)
+                degraded_luns.add(view.matrix.labels.get(wwid, wwid))
+            # each change names the nodes that are offline itself
+            elif cell.state is State.UNKNOWN and view.online.get(node) is not False:
+                unknown_nodes.add(node)
+    if degraded_nodes:
+        nodes = in_order(degraded_nodes)
+        luns = in_order(degraded_luns)
         reasons = [f"paths are down on {node}" for node in nodes] + [f"paths are down for {lun}" for lun in luns]
         yield f"paths are down for {some(luns)} on {some(nodes)}", reasons
-    # each change names the nodes that are offline itself
-    unknown = {node for node, _, cell in cells if cell.state is State.UNKNOWN and view.online.get(node) is not False}
-    if unknown:
-        nodes = in_order(unknown)
+    if nodes := in_order(unknown_nodes):
         yield f"the paths of {some(nodes)} are not known", [f"the paths of {node} are not known" for node in nodes]
 
 

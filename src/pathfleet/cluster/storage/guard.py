@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import cached_property
+from itertools import chain
 from shlex import quote
 from typing import Final
 
@@ -74,94 +75,103 @@ async def who_may_use(
     everyone = await names(store, without)
     absent = typed_names.in_order({*(await store.members()).nodes} - {*everyone}) if without else []
     unreachable: dict[str, PathfleetError] = {}
-    found = []
+    usages = []
     for target in targets:
-        where = [node for node in everyone if target.includes(node)]
-        silent = {node: unreachable[node] for node in where if node in unreachable}
-        replies = []
-        for wwid in target.luns:
-            uses, errors = await ask(nodes, (node for node in where if node not in silent), Holders(wwid))
-            replies.append(uses)
-            silent |= errors
-            # a node whose multipathd or LVM fails still knows what has the LUN open
-            sick = (node for node, error in errors.items() if not isinstance(error, Unreachable))
-            replies.append((await ask(nodes, sick, Openers(wwid)))[0])
-        unreachable |= {node: error for node, error in silent.items() if isinstance(error, Unreachable)}
-        left_out = tuple(filter(target.includes, absent))
-        found.append(
-            Usage(target, replies[0] if replies else {}, silent, _holders(target, replies), left_out=left_out)
-        )
-    records = await _records(store, view)  # after the replies, which can take a minute
-    return [records.complete(usage) for usage in found]
+        usage = await _query_nodes(nodes, target, [*filter(target.includes, everyone)], unreachable)
+        unreachable |= {node: error for node, error in usage.silent.items() if isinstance(error, Unreachable)}
+        usages.append(replace(usage, left_out=tuple(filter(target.includes, absent))))
+    records = await _read_records(store, view)  # after the replies, which can take a minute
+    return [records.complete(usage) for usage in usages]
+
+
+async def _query_nodes(
+    nodes: Nodes, target: Target, where: list[str], unreachable: Mapping[str, PathfleetError]
+) -> Usage:
+    """Return the replies of the nodes `where` about a target. Those that were `unreachable` are not tried again."""
+    silent = {node: unreachable[node] for node in where if node in unreachable}
+    replies = []
+    for wwid in target.luns:
+        uses, errors = await ask(nodes, (node for node in where if node not in silent), Holders(wwid))
+        silent |= errors
+        # a node whose multipathd or LVM fails can still report what has the LUN open
+        failing = (node for node, error in errors.items() if not isinstance(error, Unreachable))
+        openers, _ = await ask(nodes, failing, Openers(wwid))
+        replies += uses, openers
+    return Usage(target, replies[0] if replies else {}, silent, _holders(target, replies))
 
 
 def _holders(target: Target, replies: Iterable[Mapping[str, MapUse]]) -> dict[str, tuple[Holder, ...]]:
-    found: dict[str, tuple[Holder, ...]] = {}
-    for node, use in (reply for of_lun in replies for reply in of_lun.items()):
-        for holder in use.users:
-            if target.volume is None or (holder.kind, holder.name) == ("volume", target.volume):
-                found[node] = *found.get(node, ()), holder
-    return found
+    """Return by node what holds the target's LUNs. For a volume, only that volume counts: it is active there."""
+    holders: dict[str, tuple[Holder, ...]] = {}
+    for uses in replies:
+        for node, use in uses.items():
+            for holder in use.users:
+                if target.volume is None or (holder.kind, holder.name) == ("volume", target.volume):
+                    holders[node] = *holders.get(node, ()), holder
+    return holders
 
 
-async def _records(store: Store, view: live.Live | None = None) -> _Records:
-    view, configured = view or await live.look(store), await platform_of(store).guests()
+async def _read_records(store: Store, view: live.Live | None) -> _Records:
+    """Return the store's data about users. A damaged file becomes a doubt, because it may name a user."""
+    view = view or await live.look(store)
+    guests = await platform_of(store).guests()
     storages = view.files.storages.storages
-    lost = [name for name in (storagecfg.FILE, last_known.FILE) if name in view.damaged]
-    unread = tuple(f"{name} in the cluster store is lost or damaged; {REMEDY}" for name in lost)
+    damaged = [name for name in (storagecfg.FILE, last_known.FILE) if name in view.damaged]
+    unread = tuple(f"{name} in the cluster store is lost or damaged; {REMEDY}" for name in damaged)
     try:  # after the view, because `store forget` writes the file before it removes the values
-        return _Records(view, storages, configured, await forgotten.kept_users(store), unread)
+        return _Records(view, storages, guests, await forgotten.kept_users(store), unread)
     except Malformed as error:
-        return _Records(view, storages, configured, {}, (str(error),))
+        return _Records(view, storages, guests, {}, (str(error),))
 
 
 class _Records(Struct, frozen=True, dict=True):
-    """The store's data about users. `configured` is None outside Proxmox VE. `kept`: the users of forgotten nodes."""
+    """The store's data about users. `guests` has their configurations, and is None outside Proxmox VE."""
 
     view: live.Live
     storages: Mapping[str, Storage]
-    configured: Guests | None
-    kept: Mapping[str, LastKnown]
+    guests: Guests | None
+    of_forgotten_nodes: Mapping[str, LastKnown]
     unread: tuple[str, ...] = ()
 
     def complete(self, usage: Usage) -> Usage:
         """Return the replies of the nodes with the users that only the store has."""
-        usage = self._with_last_seen(replace(usage, lost=dict(self._lost(usage)), unread=self.unread))
-        usage = replace(usage, needs=dict(self._needs(usage.target)))
-        # an overdue node may have booted without its agent
+        usage = replace(usage, lost=dict(self._users_of_lost_namespace(usage)), unread=self.unread)
+        usage = self._with_last_seen(usage)
+        # only a node that is away is off; an overdue one may have booted without its agent
         away = {node for node, column in self.view.columns.items() if column.is_away}
-        usage = replace(usage, shut_down=tuple(node for node in usage.left_out if node in away))
-        if self.configured:
-            usage = self._with_configured(usage, self.configured)
-        usage = self._with_last_storages(usage)
-        target, uses = usage.target, usage.uses.values()
-        if not any(target.keeping in use.groups for use in uses):
-            return usage
-        # the group is on the LUN, so the users of the LUN are those of its volumes
-        has_volumes = any(holder.kind == "group" for use in uses for holder in use.holders)
-        usage = replace(usage, offering=(), unplaced=(), needs={})
-        return replace(usage, holders={}, lost={}, last_seen=(), nearby=()) if has_volumes else usage
+        shut_down = tuple(node for node in usage.left_out if node in away)
+        usage = replace(usage, needs=dict(self._needs(usage.target)), shut_down=shut_down)
+        if self.guests:
+            usage = self._with_configured(usage, self.guests)
+        return _without_users_of_kept_group(self._with_last_storages(usage))
 
     def _with_last_storages(self, usage: Usage) -> Usage:
-        """Add the shared storages that were last seen on a whole LUN, and their guests."""
+        """Add the shared storages that were last seen on a whole LUN, and those of their guests that it lacks."""
         target = usage.target
-        if target.volume or target.map_name or not (learned := self._learned(usage)):
+        if target.volume or target.map_name:
             return usage
-        wanted = Reported((), self.storages, learned).marks("", target.luns)
-        named = {reference.guest.number for reference in usage.configured}
-        found = references(self.configured or Guests(), self.storages, lambda _: wanted)
-        further = (each for each in found if target.includes(each.guest.node) and each.guest.number not in named)
-        return replace(usage, last_storages=tuple(learned), last_configured=tuple(further))
+        storages = self._last_storages(usage)
+        if not storages:
+            return usage
+        marks = Reported((), self.storages, storages).marks("", target.luns)
+        known = {reference.guest.number for reference in usage.configured}
+        guests = references(self.guests or Guests(), self.storages, lambda _: marks)
+        further = (ref for ref in guests if target.includes(ref.guest.node) and ref.guest.number not in known)
+        return replace(usage, last_storages=tuple(storages), last_configured=tuple(further))
 
-    def _learned(self, usage: Usage) -> Learned:
-        """Return the storages that were learned on a LUN. While LVM can read it, only the replies tell its group."""
-        is_readable = any(use.usable for use in usage.uses.values())
-        return {
-            name: entry
-            for name, entry in self.view.files.storage_luns.items()
-            if name in self.storages and usage.target.luns[0] in entry.luns and entry.source != usage.target.keeping
-            if not is_readable or shared_directory(self.storages[name])
-        }
+    def _last_storages(self, usage: Usage) -> Learned:
+        """Return the storages that the store last saw on the LUN."""
+        can_lvm_read_lun = any(use.usable for use in usage.uses.values())
+        storages = {}
+        for name, entry in self.view.files.storage_luns.items():
+            if name not in self.storages or usage.target.luns[0] not in entry.luns:
+                continue
+            if entry.source == usage.target.keeping:
+                continue  # the change keeps this volume group
+            if can_lvm_read_lun and not shared_directory(self.storages[name]):
+                continue  # the replies of the nodes have the current group
+            storages[name] = entry
+        return storages
 
     def _needs(self, target: Target) -> Iterator[tuple[str, tuple[Need, ...]]]:
         """Yield by node the needs of a whole LUN that no reply and no file of the cluster shows."""
@@ -173,116 +183,142 @@ class _Records(Struct, frozen=True, dict=True):
             if needs := tuple(need for need in use.needs if _is_hidden_need(need, target)):
                 yield node, needs
 
-    def _lost(self, usage: Usage) -> Iterator[tuple[str, tuple[User, ...]]]:
-        """Yield the users of a namespace that is gone from a node. Only its agent has them."""
-        mapless = (self.view.columns.get(node) for node, use in usage.uses.items() if not use.device)
-        lost = (column for column in mapless if column and usage.target.luns[0] in column.nvme.had)
-        for node, told in current_users(lost).items():
-            if users := tuple(user for user in told.users if self._may_use(user, usage.target)):
+    def _users_of_lost_namespace(self, usage: Usage) -> Iterator[tuple[str, tuple[User, ...]]]:
+        """Yield by node the users of a namespace that is gone. Without a device, only the agent can name them."""
+        without_device = (self.view.columns.get(node) for node, use in usage.uses.items() if not use.device)
+        had_namespace = (column for column in without_device if column and usage.target.luns[0] in column.nvme.had)
+        for node, report in current_users(had_namespace).items():
+            if users := tuple(user for user in report.users if self._may_use(user, usage.target)):
                 yield node, users
 
     def _may_use(self, user: User, target: Target) -> bool:
+        """Return whether a reported user may use the target. Reports name no volumes, so their names must decide."""
         is_on_lun = not user.luns.isdisjoint(target.luns)
         if target.volume is None:
             return is_on_lun
         owner = owner_in(target.volume.partition("/")[2].removeprefix(DOOMED))
         if last_known.number_of(user) == str(owner):  # it may have got the disk after the report
             return True
-        return is_on_lun and last_known.may_have_volume(user, owner, has_configurations=self.configured is not None)
+        return is_on_lun and last_known.may_have_volume(user, owner, has_configurations=self.guests is not None)
 
     def _with_last_seen(self, usage: Usage) -> Usage:
-        target, columns = usage.target, self.view.columns
-        unheard = filter(target.includes, {*columns, *self.kept} - (usage.uses.keys() - usage.silent.keys()))
-        known = {
-            node: last_known.of_node(columns.get(node), self.kept.get(node)) for node in typed_names.in_order(unheard)
-        }
-        if not known:
+        """Add the users in the last reports of the nodes without a reply: silent, left-out and forgotten ones."""
+        target = usage.target
+        columns = self.view.columns
+        replied = usage.uses.keys() - usage.silent.keys()
+        unheard = typed_names.in_order(filter(target.includes, {*columns, *self.of_forgotten_nodes} - replied))
+        reports = {node: last_known.of_node(columns.get(node), self.of_forgotten_nodes.get(node)) for node in unheard}
+        if not reports:
             return usage
-        others = (column for node, column in columns.items() if node not in known)
-        last_seen, nearby = list[LastSeen](), list[LastSeen]()
-        for node, last in last_known.remaining(known, others, self.configured).items():
-            age = None if last.time is None else max(0, int(time.time()) - last.time)
-            is_forgotten = node not in columns or node in self.view.view.forgotten
+        others = (column for node, column in columns.items() if node not in reports)
+        last_seen = []
+        nearby = []
+        for node, last in last_known.remaining(reports, others, self.guests).items():
             # a report has a volume group even if its volumes are idle
-            if users := tuple(user for user in last.users if user.kind != GROUP and self._may_use(user, target)):
-                last_seen.append(LastSeen(node, users, age, is_forgotten))
-            elif users := tuple(user for user in last.users if not user.luns.isdisjoint(target.luns)):
-                is_unexplained = not last_known.unexplained_groups(known[node], self.configured).isdisjoint(users)
-                (last_seen if is_unexplained else nearby).append(LastSeen(node, users, age, is_forgotten))
+            users = tuple(user for user in last.users if user.kind != GROUP and self._may_use(user, target))
+            on_luns = tuple(user for user in last.users if not user.luns.isdisjoint(target.luns))
+            if users:
+                last_seen.append(self._seen_on(node, users, last.time))
+            elif not last_known.unexplained_groups(reports[node], self.guests).isdisjoint(on_luns):
+                last_seen.append(self._seen_on(node, on_luns, last.time))  # a program may have the volumes open
+            elif on_luns:
+                nearby.append(self._seen_on(node, on_luns, last.time))
         return replace(usage, last_seen=tuple(last_seen), nearby=tuple(nearby))
 
-    def _with_configured(self, usage: Usage, everyone: Guests) -> Usage:
+    def _seen_on(self, node: str, users: tuple[User, ...], reported_at: int | None) -> LastSeen:
+        """Return users in the last report of a node, with the age of that report."""
+        age_seconds = None if reported_at is None else max(0, int(time.time()) - reported_at)
+        is_forgotten = node not in self.view.columns or node in self.view.view.forgotten
+        return LastSeen(node, users, age_seconds, is_forgotten)
+
+    def _with_configured(self, usage: Usage, all_guests: Guests) -> Usage:
+        """Add the guests whose configuration refers to the target, and the configurations that cannot be read."""
         target = usage.target
         unread = (
             f"/etc/pve/{path} {why}"
-            for path, why in everyone.unread.items()
-            if "/" not in path or target.includes(path.split("/")[1])
+            for path, why in all_guests.unread.items()
+            if "/" not in path or target.includes(path.split("/")[1])  # a file of the cluster, or nodes/NODE/…
         )
         usage = replace(usage, unread=(*usage.unread, *unread))
-        here = Guests(tuple(guest for guest in everyone.guests if target.includes(guest.node)))
+        guests = Guests(tuple(guest for guest in all_guests.guests if target.includes(guest.node)))
         if target.volume:
-            return replace(usage, configured=tuple(guest_changes.of_volume(here, self.storages, target.volume)))
+            return replace(usage, configured=tuple(guest_changes.of_volume(guests, self.storages, target.volume)))
         if target.map_name:
-            named = (found for (_, name), found in by_map_name(here).items() if name == target.map_name)
-            return replace(usage, configured=tuple(reference for found in named for reference in found))
-        wwid, reports = target.luns[0], reported_luns(self.view.columns.values())
-        targets = _targets(self.view, wwid)
-        providers = (name for luns in reports for lun in luns if lun.wwid == wwid for name in lun.storages)
+            by_node = (on_node for (_, name), on_node in by_map_name(guests).items() if name == target.map_name)
+            return replace(usage, configured=tuple(chain.from_iterable(by_node)))
+        wwid = target.luns[0]
+        array_targets = _array_targets(self.view, wwid)
+        luns = chain.from_iterable(reported_luns(self.view.columns.values()))
+        providers = (name for lun in luns if lun.wwid == wwid for name in lun.storages)
         return replace(
             usage,
-            configured=tuple(self._on_lun(usage, here, targets)),
-            unplaced=tuple(unplaced(here, self.storages, usage.uses, self._reported.plugin_volumes)),
-            offering=tuple(serving_images(self.storages, targets, providers)),
+            configured=tuple(self._guests_on_lun(usage, guests, array_targets)),
+            unplaced=tuple(unplaced(guests, self.storages, usage.uses, self._reported.plugin_volumes)),
+            offering=tuple(serving_images(self.storages, array_targets, providers)),
         )
 
     @cached_property
     def _reported(self) -> Reported:
         return Reported(self.view.columns.values(), self.storages)
 
-    def _on_lun(self, usage: Usage, here: Guests, targets: set[str]) -> list[Reference]:
-        wwid, uses = usage.target.luns[0], usage.uses
+    def _guests_on_lun(self, usage: Usage, guests: Guests, array_targets: set[str]) -> list[Reference]:
+        """Return the guests with a disk on the LUN. A mark is one way in which a configuration can refer to it."""
+        wwid = usage.target.luns[0]
         alias = self.view.files.configuration.aliases.get(wwid)
-        called = wwid, alias, *(column.name_of(wwid) for column in self.view.columns.values())
-        shared = {(NAME, name) for name in called if name}
-        shared |= {mark for use in uses.values() for mark in _addresses(use, targets)}
-        groups = {(GROUP, group) for use in uses.values() for group in use.groups}
-        wanted: dict[str, set[Mark]] = {}
-        for node in {guest.node for guest in here.guests}:
-            use = uses.get(node, MapUse(None))
-            # a node with the map knows its groups; another one may have a local group of the same name
-            own = {(GROUP, group) for group in use.groups} if use.usable else groups
-            devices = _devices(use) if node in uses else (link for other in uses.values() for link in _links(other))
-            wanted[node] = {*shared, *own, *devices, *self._reported.marks(node, [wwid])} - {
-                (GROUP, usage.target.keeping)
-            }
-        return references(here, self.storages, wanted.__getitem__)
+        map_names = wwid, alias, *(column.name_of(wwid) for column in self.view.columns.values())
+        on_all_nodes = {(NAME, name) for name in map_names if name}
+        on_all_nodes |= {mark for use in usage.uses.values() for mark in _address_marks(use, array_targets)}
+        marks: dict[str, set[Mark]] = {}
+        for node in {guest.node for guest in guests.guests}:
+            marks[node] = {*on_all_nodes, *_local_marks(node, usage.uses), *self._reported.marks(node, [wwid])}
+            marks[node] -= {(GROUP, usage.target.keeping)}
+        return references(guests, self.storages, marks.__getitem__)
+
+
+def _without_users_of_kept_group(usage: Usage) -> Usage:
+    """Drop the users that lose nothing, because the LUN already has the volume group that the change keeps."""
+    uses = usage.uses.values()
+    if not any(usage.target.keeping in use.groups for use in uses):
+        return usage
+    usage = replace(usage, offering=(), unplaced=(), needs={})
+    if any(holder.kind == "group" for use in uses for holder in use.holders):
+        # the group has volumes, so the users of the LUN are those of its volumes
+        return replace(usage, holders={}, lost={}, last_seen=(), nearby=())
+    return usage
 
 
 def _is_hidden_need(need: Need, target: Target) -> bool:
+    """Return whether the guard reports a need. The change itself checks the storages and settings of a LUN."""
     if need.kind == "standby":  # a user on a node of the target is a refusal
         return not target.includes(need.name)
     return need.kind in ("fstab", "stopped-guest", "ended-user", "former-user")
 
 
-def _targets(view: live.Live, wwid: str) -> set[str]:
+def _array_targets(view: live.Live, wwid: str) -> set[str]:
     """Return the IQNs and NQNs behind the paths of a LUN, as nodes reported them last."""
     graph = view.fabric.graph(view.notes)
-    paths = (each for group in (*graph.luns, *graph.last_luns) if wwid in group.luns for each in members(group.paths))
-    return {name for each in paths if (name := graph.targets[graph.connections[each].target].node)}
+    groups = (group for group in (*graph.luns, *graph.last_luns) if wwid in group.luns)
+    connections = (graph.connections[index] for group in groups for index in members(group.paths))
+    return {name for connection in connections if (name := graph.targets[connection.target].node)}
 
 
-def _addresses(use: MapUse, targets: set[str]) -> Iterator[Mark]:
+def _address_marks(use: MapUse, array_targets: set[str]) -> Iterator[Mark]:
+    """Return the marks of a disk that is given by its target and LUN number, the last part of `H:C:T:L`."""
     numbers = {path.hctl.rpartition(":")[2] for path in use.paths if path.hctl}
-    return ((ADDRESS, f"{target}/{number}") for target in targets for number in numbers)
+    return ((ADDRESS, f"{target}/{number}") for target in array_targets for number in numbers)
 
 
-def _devices(use: MapUse) -> Iterator[Mark]:
-    yield from ((DEVICE, f"/dev/{name}") for name in (use.device, *(path.device for path in use.paths)) if name)
-    yield from _links(use)
-
-
-def _links(use: MapUse) -> Iterator[Mark]:
-    return ((DEVICE, link) for link in use.links)
+def _local_marks(node: str, uses: Mapping[str, MapUse]) -> Iterator[Mark]:
+    """Yield the volume groups and devices that stand for the LUN on one node. `uses` has the replies of all."""
+    own = uses.get(node)
+    # a node that can read the LUN reports its groups; for any other node, the groups of all nodes count
+    for use in [own] if own and own.usable else uses.values():
+        yield from ((GROUP, group) for group in use.groups)
+    if own is None:  # unlike sdX and dm-N, the links of udev can be the same on all nodes
+        yield from ((DEVICE, link) for use in uses.values() for link in use.links)
+        return
+    yield from ((DEVICE, f"/dev/{name}") for name in (own.device, *(path.device for path in own.paths)) if name)
+    yield from ((DEVICE, link) for link in own.links)
 
 
 def plan_for(usage: Usage, what: str, *, advice: str = "Stop that first") -> ChangePlan:
@@ -312,14 +348,17 @@ def plan_for(usage: Usage, what: str, *, advice: str = "Stop that first") -> Cha
 
 
 def _dangers(usage: Usage, what: str) -> Iterator[str]:
+    """Yield a sentence for each known user that no node holds open now. Only `force` overrides these."""
     if lost := {node: ", ".join(map(last_known.title, users)) for node, users in usage.lost.items()}:
         yield (
             f"{what} is gone but still in use: {by_node(lost)}. Map it again on the array, or stop what uses it and"
             " run the same again after 30 s"
         )
     for seen in usage.last_seen:
-        if seen.named:
-            yield f"{what} may be in use: {seen}" + ("" if seen.node in usage.silent else f"; {REPAIR_NODE}")
+        if seen.named and seen.node in usage.silent:  # the error about that node has the remedy
+            yield f"{what} may be in use: {seen}"
+        elif seen.named:
+            yield f"{what} may be in use: {seen}; {REPAIR_NODE}"
     if usage.last_configured:
         yield (
             f"{what} was last seen below storage {listed(usage.last_storages)}, which has disks of"
@@ -343,6 +382,7 @@ def offered(usage: Usage) -> str:
 
 
 def _unchecked(usage: Usage, what: str) -> Iterator[str]:
+    """Yield why the target may have users that have no name. A node with a named one is among the dangers."""
     with_users = {seen.node for seen in usage.last_seen if seen.named}
     for node in usage.left_out:
         if node not in usage.shut_down and node not in with_users:
@@ -354,21 +394,22 @@ def _unchecked(usage: Usage, what: str) -> Iterator[str]:
 
 
 def _warnings(usage: Usage) -> Iterator[str]:
+    """Yield the facts that need no consent: nodes that are off, other users of the same LUN, and former users."""
     for node in usage.shut_down:
         yield f"node {node} was not checked, because it has shut down"
     where = "the LUN of the volume" if usage.target.volume else "the LUN"
     for seen in usage.nearby:
-        yield (
-            f"{seen.report} shows {listed(map(last_known.title, seen.named), _NAMED)} on {where}"
-            if seen.named
-            else str(seen)
-        )
+        if seen.named:
+            yield f"{seen.report} shows {listed(map(last_known.title, seen.named), _NAMED)} on {where}"
+        else:
+            yield str(seen)
     for node, needs in usage.needs.items():
         if past := [need for need in needs if need.kind not in _LASTING_NEEDS]:
             yield f"on {node}, the LUN is {needed(past)}"
 
 
 def _affected(usage: Usage) -> Iterator[str]:
+    """Yield each guest and mount that the dangers name, with its node."""
     for node, users in usage.lost.items():
         yield from (f"{last_known.title(user)} on {node}" for user in users)
     for seen in usage.last_seen:
@@ -381,10 +422,11 @@ def _affected(usage: Usage) -> Iterator[str]:
 
 def _refuse_users(usage: Usage, what: str, advice: str) -> None:
     """Raise InUse for a holder, and for the configuration of a guest."""
-    if found := usage.configured:
-        guest = found[0].guest
+    if usage.configured:
+        guest = usage.configured[0].guest
+        owners = first_few(map(str, usage.configured), _NAMED, "; ")
         raise InUse(
-            f"{what} belongs to {first_few(map(str, found), _NAMED, '; ')}, nothing was changed; move or remove the"
+            f"{what} belongs to {owners}, nothing was changed; move or remove the"
             f" disk in Proxmox VE first, also from snapshots and unused disks (see `{guest.program} config"
             f" {guest.number}` on {guest.node})"
         )

@@ -67,14 +67,14 @@ class NodeUsers(Struct, frozen=True):
 
 
 async def node_users(
-    found: Impact, nodes: Nodes, *, without_executor: Collection[str] = (), seconds: float = _CHECK_SECONDS
+    impact: Impact, nodes: Nodes, *, without_executor: Collection[str] = (), seconds: float = _CHECK_SECONDS
 ) -> NodeUsers:
     """Return the users of the LUNs that go offline, with one request to each node.
 
     A node that does not report, for example because it is off, has no such LUNs and gets no request.
     """
     luns_by_node: dict[str, list[str]] = {}
-    for loss in found.leaving:
+    for loss in impact.leaving:
         for node in loss.nodes:
             luns_by_node.setdefault(node, []).extend(loss.luns)
 
@@ -97,16 +97,21 @@ async def node_users(
     return NodeUsers(users, errors, boot_changed)
 
 
-async def with_use(found: Impact, san: Fabric, nodes: Nodes) -> Impact:
-    """Return an answer with its `in_use`, which starts with the disks without a map and ends with the errors."""
-    check = await node_users(found, nodes, seconds=_LISTING_SECONDS)
-    lines = list(san.use_without_maps(found.components))
+async def with_use(impact: Impact, san: Fabric, nodes: Nodes) -> Impact:
+    """Add to an impact what uses its LUNs now: first the disks without a map, then each LUN, then the errors.
+
+    `in_use` gets all lines, and `further_use` those that add to what the impact shows from reports.
+    """
+    check = await node_users(impact, nodes, seconds=_LISTING_SECONDS)
+    lines = list(san.use_without_maps(impact.components))
     repeated = set()
     for (node, wwid), users in check.users.items():
-        lines.append(f"{san.names.lun(wwid)} on {node}: {listed([f'{user.kind} {user.name}' for user in users])}")
+        line = f"{san.names.lun(wwid)} on {node}: {listed([f'{user.kind} {user.name}' for user in users])}"
+        lines.append(line)
         is_reported = any(wwid in user.luns for user in last_users(san.host(node)) or ())
         has_program = any(user.kind == "process" and not is_machine(user) for user in users)  # no report has these
-        if (is_reported and not has_program) or all(user.kind == "volume" for user in users):
-            repeated.add(lines[-1])
+        has_only_idle_volumes = all(user.kind == "volume" for user in users)
+        if has_only_idle_volumes or (is_reported and not has_program):
+            repeated.add(line)
     lines += (f"cannot list all that uses them: {named(node, error)}" for node, error in check.errors.items())
-    return replace(found, in_use=tuple(lines), further_use=tuple(line for line in lines if line not in repeated))
+    return replace(impact, in_use=tuple(lines), further_use=tuple(line for line in lines if line not in repeated))

@@ -53,13 +53,14 @@ class NewLvm(Struct, frozen=True):
 
     def properties(self, *, on_proxmox: bool) -> dict[str, str]:
         """Return its properties in storage.cfg."""
-        found = {"vgname": self.vgname, "content": self.content, "shared": "1"}
-        more = {
-            "base": None if on_proxmox else self.base,
-            "nodes": self.nodes,
-            "saferemove": "1" if self.saferemove else None,
-        }
-        return found | {key: value for key, value in more.items() if value is not None}
+        values = {"vgname": self.vgname, "content": self.content, "shared": "1"}
+        if not on_proxmox:
+            values["base"] = self.base
+        if self.nodes is not None:
+            values["nodes"] = self.nodes
+        if self.saferemove:
+            values["saferemove"] = "1"
+        return values
 
 
 async def add_lvm(
@@ -77,15 +78,15 @@ async def add_lvm(
     StoreError or the executor's error before any change, and Stopped if the group exists but the storage could not be
     added.
     """
-    strangers: list[str] = []
-    members = (await resolved(store, {"nodes": new.nodes or ""}, strangers.append))["nodes"]
-    new = replace(new, base=await _base(store, new), nodes=members or new.nodes)
-    if done := await _done(store, nodes, new, digest):
+    node_warnings: list[str] = []
+    members = (await resolved(store, {"nodes": new.nodes or ""}, node_warnings.append))["nodes"]
+    new = replace(new, base=await _full_base(store, new), nodes=members or new.nodes)
+    if done := await _existing_storage(store, nodes, new, digest):
         consent.allows(ChangePlan(no_change=f"storage {new.name} exists with these properties"))
         if consent.dry_run:
             return None
         return await _finish_earlier_run(store, nodes, new, *done, without=without)
-    wwid = await _fitting(store, new, digest)
+    wwid = await _check_addition(store, new, digest)
     title = await lun_names.title(store, wwid)  # under the lock, reading the reports takes too long
     plan_it = partial(_plan, store, nodes, new, wwid, title=title, without=without)
     plan = await plan_it()
@@ -93,14 +94,14 @@ async def add_lvm(
     current = await storages.read(store)
     if lacks_base := _with_base(store, new, current.text) != current.text:
         plan = replace(plan, changes=(f"add the multipath storage {_BASE_STORAGE}", *plan.changes))
-    if not consent.allows(replace(plan, warnings=(*strangers, *plan.warnings))):
+    if not consent.allows(replace(plan, warnings=(*node_warnings, *plan.warnings))):
         return None
     consent.check(await plan_it())  # a node that began to hang would outlast the lock
     if lacks_base:
         await storages.write(store, nodes, partial(_with_base, store, new))
     view = await live.look(store)
     async with tracked(store, _work(new)), locks.of_lun(store, wwid) as held, locks.of_group(store, new.vgname):
-        await _fitting(store, new, digest)
+        await _check_addition(store, new, digest)  # another change may have come before the lock
         plan = await plan_it(view=view)
         consent.check(plan)
         held.begin()
@@ -126,7 +127,7 @@ async def _plan(
     without: Collection[str],
     view: live.Live | None = None,
 ) -> ChangePlan:
-    """Raise InUse if any node or guest uses the LUN, because the blank disk of a guest looks like an unused one."""
+    """Return the plan. Raises InUse for any user, because the blank disk of a guest looks like an unused LUN."""
     (usage,) = await guard.who_may_use(store, nodes, [Target((wwid,), keeping=new.vgname)], without=without, view=view)
     plan = guard.plan_for(usage, f"LUN {wwid}", advice="Stop that first, or choose another LUN")
     if usage.offering:
@@ -140,14 +141,14 @@ async def _plan(
     return replace(
         plan,
         changes=(f"{new.node}: {step}", f"add storage {new.name}"),
-        warnings=(*plan.warnings, *_lacking(new, wwid, usage.uses)),
+        warnings=(*plan.warnings, *_warnings_about_missing_maps(new, wwid, usage.uses)),
         question=f"Add storage {new.name}?",
         identity=(wwid,),
     )
 
 
-async def _done(store: Store, nodes: Nodes, new: NewLvm, digest: str | None) -> tuple[str, Group] | None:
-    """Return the LUN and the group of a storage that exists just like this."""
+async def _existing_storage(store: Store, nodes: Nodes, new: NewLvm, digest: str | None) -> tuple[str, Group] | None:
+    """Return the WWID and the group if the storage exists with these properties and on this LUN, else None."""
     current = await storages.unchanged(store, digest)
     if not current.has("lvm", new.name, new.properties(on_proxmox=platform_of(store).owns_storages)):
         return None
@@ -190,65 +191,67 @@ def _with_base(store: Store, new: NewLvm, text: str) -> str:
     return storagecfg.add(text, "multipath", _BASE_STORAGE, {"content": "none"})
 
 
-async def _known(store: Store, new: NewLvm) -> Mapping[str, Storage]:
+async def _storages_with_base(store: Store, new: NewLvm) -> Mapping[str, Storage]:
+    """Return the storages by id, including the multipath storage that `adds_base` will add."""
     return storagecfg.parse(_with_base(store, new, (await storages.read(store)).text)).storages
 
 
 def _addition(store: Store, new: NewLvm) -> Callable[[str], str]:
+    """Return the edit that adds the new storage to the text of storage.cfg."""
     values = new.properties(on_proxmox=platform_of(store).owns_storages)
     return partial(storagecfg.add, kind="lvm", name=new.name, properties=values)
 
 
-def _lacking(new: NewLvm, wwid: str, uses: Mapping[str, tasks.MapUse]) -> list[str]:
+def _warnings_about_missing_maps(new: NewLvm, wwid: str, uses: Mapping[str, tasks.MapUse]) -> list[str]:
     """Return a warning for each node of a new storage that has no map of its LUN."""
-    offering = new.nodes.split(",") if new.nodes else uses
+    storage_nodes = new.nodes.split(",") if new.nodes else uses
     return [
         f"node {node} has no map of LUN {wwid}, so the storage does not work there; check that the array maps the"
         " LUN to it and run `pathfleet storage rescan`, or leave the node out of the added storage with"
         f" `pathfleet storage set {quote(new.name)} nodes=NAMES`"
         for node in typed_names.in_order(uses)
-        if node in offering and not uses[node].device
+        if node in storage_nodes and not uses[node].device
     ]
 
 
 def _work(new: NewLvm) -> Work:
-    options = {"NODES": new.nodes or "", "CONTENT": new.content, "SAFEREMOVE": "1" * new.saferemove}
+    """Return the entry of unfinished work, with all that the command to continue it needs."""
+    options = {"NODES": new.nodes or "", "CONTENT": new.content, "SAFEREMOVE": "1" if new.saferemove else ""}
     return Work("add", {"ID": new.name, "BASE": new.base, "GROUP": new.vgname, **options})
 
 
-async def _base(store: Store, new: NewLvm) -> str:
-    """Return a typed base as `STORAGE:WWID`, or on Proxmox VE as `WWID`."""
-    known = await _known(store, new)
-    below, colon, lun = new.base.partition(":")
-    if colon and below in known:
-        return f"{below}:{await lun_names.wwid_of(store, lun)}"
+async def _full_base(store: Store, new: NewLvm) -> str:
+    """Return the base that the admin typed as `STORAGE:WWID`, or on Proxmox VE as `WWID`. Raises Unfit."""
+    known = await _storages_with_base(store, new)
+    storage_name, colon, lun = new.base.partition(":")
+    if colon and storage_name in known:
+        return f"{storage_name}:{await lun_names.wwid_of(store, lun)}"
     wwid = await lun_names.wwid_of(store, new.base)
     if platform_of(store).owns_storages or storagecfg.volume(wwid):
         return wwid
-    fitting = [
-        each.id
-        for each in known.values()
-        if each.kind == "multipath" and not each.disabled and new.node in (each.nodes or [new.node])
-    ]
-    if not fitting:
+    # a bare LUN belongs to the multipath storage of the node, if that has exactly one
+    enabled = [storage for storage in known.values() if storage.kind == "multipath" and not storage.disabled]
+    bases = [f"{storage.id}:{wwid}" for storage in enabled if not storage.nodes or new.node in storage.nodes]
+    if not bases:
         why = f"node {new.node} has no multipath storage; add one with `pathfleet storage add multipath luns`"
         raise Unfit({"base": why})
-    if len(fitting) > 1:
-        raise Unfit({"base": f"name the storage of the LUN: {' or '.join(f'{each}:{wwid}' for each in fitting)}"})
-    return f"{fitting[0]}:{wwid}"
+    if len(bases) > 1:
+        raise Unfit({"base": f"name the storage of the LUN: {' or '.join(bases)}"})
+    return bases[0]
 
 
-async def _fitting(store: Store, new: NewLvm, digest: str | None) -> str:
+async def _check_addition(store: Store, new: NewLvm, digest: str | None) -> str:
     """Check that the storage can be added, and return the WWID of its base."""
     current = await storages.unchanged(store, digest)
+    # try the edit, which raises if storage.cfg would become invalid
     storages.edited(store, current, lambda text: _addition(store, new)(_with_base(store, new, text)))
-    known = await _known(store, new)
-    below = new.base.partition(":")[0]
-    if platform_of(store).owns_storages and below not in known:
+    known = await _storages_with_base(store, new)
+    base_storage = new.base.partition(":")[0]
+    if platform_of(store).owns_storages and base_storage not in known:
         wwid = properties.check_wwid(new.base)
     else:
         wwid = storagecfg.base_of(known, new.base)
-        storages.refuse_elsewhere(new.name, known[below].nodes, new.node)
+        storages.refuse_elsewhere(new.name, known[base_storage].nodes, new.node)
     storages.refuse_elsewhere(new.name, frozenset(new.nodes.split(",")) if new.nodes else None, new.node)
     is_native = await namespaces.is_native(store, wwid)
     if not is_native and wwid not in (await config_files.read(store)).configuration.wwids:

@@ -38,7 +38,7 @@ class Outlook(Struct, frozen=True, rename="kebab"):
 Foresee = Callable[[Outlook], None]
 
 
-async def outlook_of(
+async def make_outlook(
     store: Store,
     usage: Usage,
     steps: Iterable[Step],
@@ -49,14 +49,14 @@ async def outlook_of(
 ) -> Outlook:
     """Return the outlook of a plan. No consent overrides the `refusals` and the silent nodes. Raises StoreError."""
     wwid = usage.target.luns[0]
-    based = (await config_files.consumers(store)).get(wwid, [])
-    storages = tuple(dict.fromkeys((*based, *await storages_on(store, usage.uses))))
+    with_lun_as_base = (await config_files.consumers(store)).get(wwid, [])
+    storages = tuple(dict.fromkeys((*with_lun_as_base, *await storages_on(store, usage.uses))))
     silent = {node: str(error) for node, error in usage.silent.items()}
     against = [*map(named, silent, silent.values()), *map(str, refusals)]
     warnings = [*plan.warnings]
     if force:
         warnings += plan.objections
-    elif not against:
+    elif not against:  # the objections refuse a change only if nothing else does
         against += plan.objections
     return Outlook(wwid, usage.uses, silent, storages, tuple(steps), tuple(against), tuple(warnings))
 

@@ -8,6 +8,7 @@ entry changes first.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from itertools import chain
 from shlex import quote
 from typing import Final
 
@@ -23,10 +24,10 @@ from pathfleet.cluster.storage.outlook import Foresee
 from pathfleet.cluster.storage.retire_plan import (
     Scope,
     entry_change,
+    find_scope,
     interrupted,
     plan_retirement,
-    remarks_of,
-    scope_of,
+    remarks_before_unmapping,
 )
 from pathfleet.cluster.view import live
 from pathfleet.core.maps.nvme import is_namespace
@@ -73,25 +74,28 @@ async def retire(
 
     Raises InUse, Refused or Unfit before any change, Stopped with the node that failed, StoreError.
     """
-    scope = await scope_of(store, wwid, without=without, only=only)
+    scope = await find_scope(store, wwid, without=without, only=only)
     try:
         _, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force, foresee=foresee)
     except typed_names.UnknownLun:
         if consent.dry_run or not await _was_forgotten(nodes, wwid, scope):
             raise
-        await note_retired(store, wwid)
+        await note_retired(store, wwid)  # the WWID is no typo, so the next plan accepts it
         _, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force, foresee=foresee)
     if not consent.allows(plan):
         return None
-    scope = await scope_of(store, wwid, without=without, only=only)
+    # a person can take long to answer, so plan again
+    scope = await find_scope(store, wwid, without=without, only=only)
     usage, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force)
     if plan.no_change:  # another admin has retired it
         consent.allows(plan)
         return None
     consent.check(plan)
     alias = (await config_files.read(store)).configuration.aliases.get(wwid)
-    what = f"retired LUN {f'{alias} ({wwid})' if alias else wwid}" + (f" on {', '.join(scope.where)}" if only else "")
-    served = _served(usage.uses, await interrupted(store, wwid))
+    what = f"retired LUN {alias} ({wwid})" if alias else f"retired LUN {wwid}"
+    if only:
+        what += f" on {', '.join(scope.where)}"
+    served = _served_nodes(usage.uses, await interrupted(store, wwid))
     work = Work("retire", {"WWID": wwid, "ONLY": ",".join(scope.where) if only else "", "SERVED": ",".join(served)})
     await note_retired(store, wwid)
     async with noted(store, what, rejections=(), work=work):
@@ -105,55 +109,75 @@ async def _was_forgotten(nodes: Nodes, wwid: str, scope: Scope) -> bool:
     return any(answers.values())
 
 
-def _served(uses: Mapping[str, MapUse], earlier: Iterable[Work]) -> tuple[str, ...]:
-    """Return the nodes to which the array maps a LUN. Where an earlier run deleted the disks, its result counts."""
-    before = {node for work in earlier for node in work.names.get("SERVED", "").split(",")}
-    return tuple(
-        node
-        for node, use in uses.items()
-        if use.usable or (not use.device and use.paths[len(use.stale) :]) or (not use.paths and node in before)
-    )
+def _served_nodes(uses: Mapping[str, MapUse], earlier_runs: Iterable[Work]) -> tuple[str, ...]:
+    """Return the nodes to which the array still maps a LUN."""
+    served_earlier = {node for work in earlier_runs for node in work.names.get("SERVED", "").split(",")}
+
+    def is_served(node: str, use: MapUse) -> bool:
+        if use.usable:
+            return True
+        if not use.paths:  # an earlier run may have deleted the disks
+            return node in served_earlier
+        return not use.device and len(use.paths) > len(use.stale)  # no map, but a disk that the array does not deny
+
+    return tuple(node for node, use in uses.items() if is_served(node, use))
 
 
 async def _remove(store: Store, nodes: Nodes, usage: Usage, tell: Tell, scope: Scope) -> Retired:
-    wwid, uses = usage.target.luns[0], usage.uses
-    where = [*uses]
+    """Take all steps of a retirement that is allowed. Raises Stopped with the node that failed."""
+    wwid = usage.target.luns[0]
+    where = [*usage.uses]
     proxmox_configures = await proxmox.configures(store)
-    for node, use in uses.items():
+    for node, use in usage.uses.items():
         tell(Step(node, "does not use the LUN" if use.device else "has no map of the LUN"))
-    view = await live.look(store)
-    if proxmox_configures and not scope.leaves_entry:
-        await _unlist(store, nodes, wwid, scope, tell)
-    paths = await _flush(nodes, wwid, [node for node, use in uses.items() if use.device], tell)
-    retired = await _delete(nodes, wwid, where, paths, tell)
+    view = await live.look(store)  # while the reports still have the LUN
+    if proxmox_configures and not scope.leaves_entry:  # early, or Proxmox VE would create the maps again
+        await _change_proxmox_entry(store, nodes, wwid, scope, tell)
+    flushed = await _flush_maps(nodes, wwid, [node for node, use in usage.uses.items() if use.device], tell)
+    retired = await _delete_paths(nodes, wwid, where, flushed, tell)
     # Late, because each node then reconfigures, and multipathd would create new maps of remaining paths.
-    if not (proxmox_configures or scope.leaves_entry):
-        await _disallow(store, wwid, scope, tell)
-    elif not (scope.keeping or scope.leaves_entry):
-        await _forget(nodes, wwid, where, tell)
+    if not scope.leaves_entry:
+        if not proxmox_configures:
+            await _change_allowlist(store, wwid, scope, tell)
+        elif not scope.keeping:
+            await _remove_from_node_lists(nodes, wwid, where, tell)
     was_expected, remarks = await _expect_no_more(nodes, wwid, where, tell)
-    is_known = any(wwid in each.maps or wwid in each.had for each in view.columns.values())
     remarks += (f"node {node}: when it is back, {_AGAIN.format(quote(wwid), quote(node))}" for node in scope.without)
-    is_released_namespace = is_namespace(wwid) and was_expected and not (is_known or retired.paths)
-    if not (is_released_namespace or any(wwid in each.nvme.had for each in view.columns.values())):
+    if not _was_native_namespace(view, retired, was_expected=was_expected):  # that one gets no map anyway
+        # a LUN on demand needs a map when a plug-in attaches it again
         for_good = [node for node in where if node not in scope.on_demand]
-        remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, for_good, tell)
-    left = *retired.remarks, *remarks, *remarks_of(usage)
-    unchecked = tuple(typed_names.in_order({*scope.without, *(seen.node for seen in usage.last_seen)}))
-    return replace(retired, remarks=left, keeping=scope.keeping, unchecked=unchecked)
+        remarks += _remarks_on_managed_storages(view, wwid) or await _keep_retired(store, nodes, wwid, for_good, tell)
+    unchecked = {*scope.without, *(seen.node for seen in usage.last_seen)}
+    return replace(
+        retired,
+        remarks=(*retired.remarks, *remarks, *remarks_before_unmapping(usage)),
+        keeping=scope.keeping,
+        unchecked=tuple(typed_names.in_order(unchecked)),
+    )
 
 
-def _managed(view: live.Live, wwid: str) -> list[str]:
-    """Return a remark for each storage of Proxmox VE that maps all LUNs of its target."""
+def _was_native_namespace(view: live.Live, retired: Retired, *, was_expected: bool) -> bool:
+    """Return whether a LUN was an NVMe namespace whose paths the kernel handled without multipathd."""
     columns = view.columns.values()
-    found = {name for each in reported_luns(columns) for lun in each if lun.wwid == wwid for name in lun.storages}
+    if any(retired.wwid in column.nvme.had for column in columns):
+        return True
+    if retired.paths or any(retired.wwid in column.maps or retired.wwid in column.had for column in columns):
+        return False
+    return is_namespace(retired.wwid) and was_expected  # only the baseline of an agent still had it
+
+
+def _remarks_on_managed_storages(view: live.Live, wwid: str) -> list[str]:
+    """Return a remark for each storage of Proxmox VE that maps all LUNs of its target, including this one."""
+    luns = chain.from_iterable(reported_luns(view.columns.values()))
+    storages = {name for lun in luns if lun.wwid == wwid for name in lun.storages}
     return [
         f"storage {name} has `managed-multipath`, so Proxmox VE maps the LUN again until you unmap it on the array"
-        for name in sorted(found)
+        for name in sorted(storages)
     ]
 
 
-async def _flush(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> dict[str, Paths]:
+async def _flush_maps(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> dict[str, Paths]:
+    """Flush the map on each node, and return the paths that it had. Raises Stopped."""
     answers, errors = await ask(nodes, where, tasks.Flush(wwid))
     for node in answers:
         tell(Step(node, "flushed the map"))
@@ -162,10 +186,13 @@ async def _flush(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> dict[
     return answers
 
 
-async def _delete(nodes: Nodes, wwid: str, where: list[str], flushed: Mapping[str, Paths], tell: Tell) -> Retired:
-    none = Paths(())
+async def _delete_paths(
+    nodes: Nodes, wwid: str, where: list[str], flushed: Mapping[str, Paths], tell: Tell
+) -> Retired:
+    """Delete the disks of a LUN on each node, including the paths of the `flushed` map. Raises Stopped."""
+    no_paths = Paths(())
     answers, errors = await asked(
-        where, lambda node: nodes.do(node, tasks.DeletePaths(wwid, flushed.get(node, none).paths))
+        where, lambda node: nodes.do(node, tasks.DeletePaths(wwid, flushed.get(node, no_paths).paths))
     )
     deleted = {node: tuple(path.device for path in gone.paths) for node, gone in answers.items() if gone.paths}
     for node, devices in deleted.items():
@@ -176,7 +203,7 @@ async def _delete(nodes: Nodes, wwid: str, where: list[str], flushed: Mapping[st
     return Retired(wwid, tuple(where), deleted, remarks)
 
 
-async def _unlist(store: Store, nodes: Nodes, wwid: str, scope: Scope, tell: Tell) -> None:
+async def _change_proxmox_entry(store: Store, nodes: Nodes, wwid: str, scope: Scope, tell: Tell) -> None:
     """Change the entry of Proxmox VE, and wait until the nodes that lose it have applied that, which renames maps."""
     current = await config_files.read(store)
     if wwid not in current.configuration.wwids:
@@ -186,17 +213,18 @@ async def _unlist(store: Store, nodes: Nodes, wwid: str, scope: Scope, tell: Tel
         change = replace(change, action="set", values={"nodes": ",".join(scope.keeping)})
     async with recorded(store, current.files, (await entry_change(store, wwid, scope)).after.files):
         await nodes.do(await proxmox.able_node(store), change)
-    tell(Step(None, f"{_narrowed(scope)} in Proxmox VE" if scope.keeping else "removed the entry of Proxmox VE"))
+    tell(Step(None, f"{_new_nodes_text(scope)} in Proxmox VE" if scope.keeping else "removed the entry of Proxmox VE"))
     _, errors = await ask(nodes, scope.where, Unlist(wwid))
     if errors:
         raise stop("waiting for Proxmox VE", errors, tell)
 
 
-def _narrowed(scope: Scope) -> str:
+def _new_nodes_text(scope: Scope) -> str:
     return f"set the nodes of the LUN to {','.join(scope.keeping)}"
 
 
-async def _forget(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> None:
+async def _remove_from_node_lists(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> None:
+    """Remove a LUN from the allowlist of each node. With Proxmox VE, each has its own. Raises Stopped."""
     answers, errors = await ask(nodes, where, Unlist(wwid, forget=True))
     for node in answers:
         tell(Step(node, "no longer has the LUN on its allowlist"))
@@ -204,17 +232,18 @@ async def _forget(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> None
         raise stop("removing the LUN from the allowlist", errors, tell)
 
 
-async def _disallow(store: Store, wwid: str, scope: Scope, tell: Tell) -> None:
+async def _change_allowlist(store: Store, wwid: str, scope: Scope, tell: Tell) -> None:
+    """Remove a LUN from the cluster's allowlist, or limit its entry to the nodes that keep it."""
     if wwid not in (await config_files.read(store)).configuration.wwids:
         tell(Step(None, "the LUN is not on the allowlist"))
         return
     await config_files.write(store, await entry_change(store, wwid, scope))
-    done = _narrowed(scope) if scope.keeping else "removed the LUN from the allowlist"
+    done = _new_nodes_text(scope) if scope.keeping else "removed the LUN from the allowlist"
     tell(Step(None, f"{done}; each node applies that automatically"))
 
 
 async def _keep_retired(store: Store, nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> list[str]:
-    """Give the LUN no map until it is allowed again. Return why it can still get one."""
+    """Blacklist a LUN on some nodes until it is allowed again. Return a remark for each one where it can get a map."""
     forget = wwid not in (await config_files.read(store)).configuration.wwids
     answers, errors = await ask(nodes, where, tasks.KeepRetired(wwid, forget=forget))
     for node in [node for node, answer in answers.items() if not answer.remarks]:

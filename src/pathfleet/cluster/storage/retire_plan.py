@@ -15,7 +15,7 @@ from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.config.record import retired_luns
 from pathfleet.cluster.storage import guard, lun_names, unfinished_work
 from pathfleet.cluster.storage.bad_time import cautions
-from pathfleet.cluster.storage.outlook import Foresee, outlook_of, storages_on
+from pathfleet.cluster.storage.outlook import Foresee, make_outlook, storages_on
 from pathfleet.cluster.storage.stranding import combined
 from pathfleet.cluster.store import locks
 from pathfleet.cluster.view import forgotten, live
@@ -33,9 +33,10 @@ from pathfleet.store import Store
 
 
 class Scope(Struct, frozen=True):
-    """The nodes `where` a LUN leaves, and those `without` which it does. `keeping`: others that have or need it.
+    """The nodes of a retirement. The LUN leaves those in `where`, and those in `without` are left out.
 
-    `on_demand`: the nodes to which a plug-in may attach it again. `leaves_entry`: the allowlist does not change.
+    `keeping`: the other nodes that have or need it. `on_demand`: the nodes to which a plug-in may attach it again.
+    `leaves_entry`: the allowlist does not change.
     """
 
     where: tuple[str, ...]
@@ -53,31 +54,46 @@ class Scope(Struct, frozen=True):
         return Target((wwid,), self.where if self.keeping else None)
 
 
-async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), only: Collection[str] = ()) -> Scope:
+async def find_scope(store: Store, wwid: str, *, without: Collection[str] = (), only: Collection[str] = ()) -> Scope:
     """Return the nodes of a retirement: `only` these, or else all. Raises Unfit, StoreError."""
     everyone = await names(store, without)
     view = await live.look(store)
     examined = view.view.examined(time.time())
-    # without a map, the array of the LUN is unknown
-    mapless = {node for node, each in view.columns.items() if examined.notes.on_demand and wwid not in each.maps}
     on_demand = frozenset(node for node in everyone if examined.is_on_demand(node, wwid))
-    unsure = mapless if wwid not in examined.expectations else set()
+    if examined.notes.on_demand and wwid not in examined.expectations:
+        # without a map, the array of the LUN is unknown, and may be one that attaches LUNs on demand
+        on_demand |= {node for node, column in view.columns.items() if wwid not in column.maps}
     members = (await store.members()).nodes
     if not only:
         left_out = tuple(typed_names.in_order({typed_names.node(name, members) for name in without}))
-        return Scope(tuple(everyone), left_out, on_demand=on_demand | unsure)
+        return Scope(tuple(everyone), without=left_out, on_demand=on_demand)
     chosen = {typed_names.node(name, everyone) for name in only}
     if strangers := sorted(chosen.difference(everyone)):
         raise Unfit({"nodes": f"node {strangers[0]!r} does not exist or is left out; nodes: {', '.join(everyone)}"})
+    keeping = await _keeping_nodes(store, view, wwid, members, chosen)
+    return Scope(
+        where=tuple(typed_names.in_order(chosen)),
+        keeping=tuple(typed_names.in_order(keeping)),
+        on_demand=on_demand,
+        leaves_entry=chosen <= on_demand,  # the next attachment needs a map
+    )
+
+
+async def _keeping_nodes(
+    store: Store, view: live.Live, wwid: str, members: Collection[str], leaving: set[str]
+) -> set[str]:
+    """Return the nodes that keep a LUN: the others in its entry of the allowlist, or else all that may have it."""
+    may_have_it = set()
+    for node in {*members} - leaving:
+        column = view.columns.get(node)
+        if column is None or column.doubt or wwid in column.maps or wwid in column.had:
+            may_have_it.add(node)
+    for node, last in (await forgotten.kept_users(store)).items():
+        if node not in members and any(wwid in user.luns for user in last.users):
+            may_have_it.add(node)
     entry = view.files.configuration.wwids.get(wwid, {})
-    others = {node: view.columns.get(node) for node in members.keys() - chosen}
-    keeping = {node for node, each in others.items() if not each or each.doubt or wwid in {*each.maps, *each.had}}
-    kept = (await forgotten.kept_users(store)).items()
-    keeping |= {node for node, last in kept if node not in members and any(wwid in user.luns for user in last.users)}
-    if "nodes" in entry:
-        keeping = ({*entry["nodes"].split(",")} - chosen) or keeping
-    where, on_demand = tuple(typed_names.in_order(chosen)), on_demand | unsure
-    return Scope(where, (), tuple(typed_names.in_order(keeping)), on_demand, leaves_entry=chosen <= on_demand)
+    in_entry = {*entry["nodes"].split(",")} if "nodes" in entry else set()
+    return (in_entry - leaving) or may_have_it
 
 
 async def plan_retirement(
@@ -88,22 +104,8 @@ async def plan_retirement(
     Raises InUse, Refused or CannotTell for what no consent overrides, Stopped for a silent node, UnknownLun and
     StoreError.
     """
-    usage = await _users(store, nodes, wwid, scope)
-    plan = ChangePlan()
-    refusals: list[PathfleetError] = []
-    if is_base := await _refusal_of_base(store, wwid, scope):
-        refusals.append(is_base)
-    silence = None
-    try:
-        await _refuse_state(store, usage, scope)
-        plan = guard.plan_for(usage, f"LUN {wwid}", advice=await _advice(store, usage))
-        plan = combined(plan, await _reported_use(store, usage))
-    except StoreError:
-        raise
-    except Silent as error:
-        silence = Stopped(str(error))
-    except PathfleetError as error:
-        refusals.append(error)
+    usage = await _find_users(store, nodes, wwid, scope)
+    plan, errors = await _check_users(store, usage, scope)
     current = await config_files.read(store)
     has_entry = wwid in current.configuration.wwids
     steps = [*_steps(scope, usage.uses, proxmox_configures=current.proxmox_configures, has_entry=has_entry)]
@@ -112,28 +114,52 @@ async def plan_retirement(
         plan,
         changes=sentences(steps),
         dangers=(*plan.dangers, *filter(None, [await _danger_to_data(store, usage, scope)])),
-        warnings=(*bad_time.warnings, *plan.warnings, *remarks_of(usage)),
+        warnings=(*bad_time.warnings, *plan.warnings, *remarks_before_unmapping(usage)),
         reasons=bad_time.reasons,
-        question=f"Remove LUN {await lun_names.title(store, wwid)} from {_where(scope)}?",
+        question=f"Remove LUN {await lun_names.title(store, wwid)} from {_nodes_text(scope)}?",
         identity=(wwid,),
     )
-    if not (refusals or silence or plan.dangers or await _has_trace(store, usage)):
-        absent = f"LUN {wwid} is not on the allowlist, and no node has it or misses it"
-        retired = await retired_luns(store)
-        # any other text may be meant for a LUN in use, which a script would then unmap
-        if typed_names.lun(wwid, ((each, None) for each in retired)) not in retired:
-            hint = await lun_names.hint(store, wwid)
-            raise typed_names.UnknownLun(f"nothing was retired: {absent}{hint}; check the WWID before you unmap a LUN")
-        plan = ChangePlan(no_change=absent)
+    if not (errors or plan.dangers or await _has_trace(store, usage)):
+        plan = await _plan_for_absent_lun(store, wwid)
         steps = []
+    refusals = [error for error in errors if not isinstance(error, Silent)]
     if foresee:
-        outlook = await outlook_of(store, usage, steps, plan, refusals, force=force)
-        foresee(replace(outlook, place=await _place(store, wwid)))
+        outlook = await make_outlook(store, usage, steps, plan, refusals, force=force)
+        foresee(replace(outlook, place=await _place_on_array(store, wwid)))
     if refusals:
         raise refusals[0]
-    if silence:
-        raise silence
+    if errors:  # a node is silent
+        raise Stopped(str(errors[0]))
     return usage, plan
+
+
+async def _check_users(store: Store, usage: Usage, scope: Scope) -> tuple[ChangePlan, list[PathfleetError]]:
+    """Return the harm to the users of a LUN, and the errors that no consent overrides. The outlook needs both."""
+    wwid = usage.target.luns[0]
+    harm = ChangePlan()
+    errors: list[PathfleetError] = []
+    if refusal := await _refusal_of_base(store, wwid, scope):
+        errors.append(refusal)
+    try:
+        await _refuse_state(store, usage, scope)
+        harm = guard.plan_for(usage, f"LUN {wwid}", advice=await _advice(store, usage))
+        harm = combined(harm, await _reported_use(store, usage))
+    except StoreError:
+        raise
+    except PathfleetError as error:
+        errors.append(error)
+    return harm, errors
+
+
+async def _plan_for_absent_lun(store: Store, wwid: str) -> ChangePlan:
+    """Return that nothing is left to do for a LUN that was retired before. Raises UnknownLun for any other."""
+    absent = f"LUN {wwid} is not on the allowlist, and no node has it or misses it"
+    retired = await retired_luns(store)
+    # any other text may be meant for a LUN in use, which a script would then unmap
+    if typed_names.lun(wwid, ((known, None) for known in retired)) not in retired:
+        hint = await lun_names.hint(store, wwid)
+        raise typed_names.UnknownLun(f"nothing was retired: {absent}{hint}; check the WWID before you unmap a LUN")
+    return ChangePlan(no_change=absent)
 
 
 async def interrupted(store: Store, wwid: str) -> list[Work]:
@@ -142,7 +168,7 @@ async def interrupted(store: Store, wwid: str) -> list[Work]:
     return [work for work in works if work.kind == "retire" and work.names.get("WWID") == wwid]
 
 
-async def _users(store: Store, nodes: Nodes, wwid: str, scope: Scope) -> Usage:
+async def _find_users(store: Store, nodes: Nodes, wwid: str, scope: Scope) -> Usage:
     """Return the possible users of a LUN, with the replies of the nodes that it leaves."""
     (usage,) = await guard.who_may_use(store, nodes, [scope.target(wwid)], without=scope.without)
     uses = {node: use for node, use in usage.uses.items() if node in scope.where}
@@ -159,11 +185,12 @@ async def _has_trace(store: Store, usage: Usage) -> bool:
 
 
 async def _refusal_of_base(store: Store, wwid: str, scope: Scope) -> InUse | None:
-    storages = await _within(store, (await config_files.consumers(store)).get(wwid, ()), scope)
+    """Return the refusal if a storage on the leaving nodes names the LUN as its base, else None."""
+    storages = await _storages_in_scope(store, (await config_files.consumers(store)).get(wwid, ()), scope)
     if not storages:
         return None
     if scope.keeping:
-        return InUse(f"nothing was changed: {_needed_by(wwid, storages, scope)}")
+        return InUse(f"nothing was changed: {_needed_by_storage_text(wwid, storages, scope)}")
     return InUse(
         f"LUN {wwid} is the base of storage {', '.join(storages)}; free its volumes and remove its group with"
         f" `vgremove` if the LUN still exists, then run `pathfleet storage remove {quote(storages[0])}`"
@@ -175,7 +202,7 @@ async def _refuse_state(store: Store, usage: Usage, scope: Scope) -> None:
     wwid, uses = usage.target.luns[0], usage.uses
     current = await config_files.read(store)
     if wwid in current.configuration.wwids and (current.proxmox_configures or scope.keeping):
-        await entry_change(store, wwid, scope)
+        await entry_change(store, wwid, scope)  # only to see whether it raises
     if usage.configured:  # the refusal that names the guest matters more
         return
     if any(use.native for use in uses.values()):
@@ -183,7 +210,7 @@ async def _refuse_state(store: Store, usage: Usage, scope: Scope) -> None:
             f"LUN {wwid} is an NVMe namespace, which a node cannot remove, nothing was changed; stop its guests and "
             "mounts, detach it on the array, then retire it"
         )
-    if usage.holders:
+    if usage.holders:  # so does the one that names the holder
         return
     if rejecting := [node for node, use in uses.items() if use.is_cut_off and use.rejects]:
         raise Refused(f"LUN {wwid} is unusable on node {', '.join(rejecting)}, nothing was changed; {REJECTS}")
@@ -213,8 +240,9 @@ async def _reported_use(store: Store, usage: Usage) -> ChangePlan:
 
 async def _advice(store: Store, usage: Usage) -> str:
     """Return how to end the holders of a LUN."""
-    how = "`pathfleet storage deactivate VOLUME`"
-    if not await _have_storages(store, usage):
+    if await _are_volumes_in_storages(store, usage):
+        how = "`pathfleet storage deactivate VOLUME`"
+    else:
         how = "`lvchange -an GROUP/VOLUME`, while no I/O is queued or stalled"
     advice = f"Stop or unmount what uses it, deactivate its volumes there ({how}), then run the same again"
     if any(use.users and use.device and use.stale for use in usage.uses.values()):
@@ -227,7 +255,7 @@ async def _advice(store: Store, usage: Usage) -> str:
     return advice
 
 
-async def _have_storages(store: Store, usage: Usage) -> bool:
+async def _are_volumes_in_storages(store: Store, usage: Usage) -> bool:
     """Return whether each active volume on a LUN is in a storage, which `storage deactivate` needs."""
     volumes = (holder.name for holders in usage.holders.values() for holder in holders if holder.kind == "volume")
     groups = {volume.partition("/")[0] for volume in volumes}
@@ -240,9 +268,9 @@ async def _danger_to_data(store: Store, usage: Usage, scope: Scope) -> str | Non
     on_lun = await storages_on(store, uses)
     if not any(use.usable for use in uses.values()):  # LVM cannot read it, but Proxmox VE may have reported its group
         on_lun += tuple((await config_files.users(store)).get(wwid, ()))
-    storages = await _within(store, on_lun, scope)
+    storages = await _storages_in_scope(store, on_lun, scope)
     if storages and scope.keeping:
-        return _needed_by(wwid, storages, scope)
+        return _needed_by_storage_text(wwid, storages, scope)
     if storages:
         return (
             f"LUN {wwid} has the volume group of storage {', '.join(storages)} on it; free its volumes, remove the"
@@ -251,25 +279,26 @@ async def _danger_to_data(store: Store, usage: Usage, scope: Scope) -> str | Non
     groups = [holder.name for use in uses.values() for holder in use.holders if holder.kind == "group"]
     if groups and not scope.keeping:  # otherwise the group stays for the other nodes
         return f"LUN {wwid} has volume group {groups[0]} on it; move its data and remove the group first"
-    if storages := await _within(store, usage.last_storages, scope):
+    if storages := await _storages_in_scope(store, usage.last_storages, scope):
         return f"LUN {wwid} was last seen below storage {', '.join(storages)}; remove it from these nodes first"
     return None
 
 
-async def _within(store: Store, storages: Iterable[str], scope: Scope) -> tuple[str, ...]:
+async def _storages_in_scope(store: Store, storages: Iterable[str], scope: Scope) -> tuple[str, ...]:
     """Return those storages that any node of the scope has."""
     known = await config_files.storages(store)
     return tuple(name for name in dict.fromkeys(storages) if name not in known or scope.includes(known[name].nodes))
 
 
-def _needed_by(wwid: str, storages: Sequence[str], scope: Scope) -> str:
+def _needed_by_storage_text(wwid: str, storages: Sequence[str], scope: Scope) -> str:
+    """Return that storages need a LUN on the leaving nodes, with the command that limits them to the others."""
     return (
         f"storage {', '.join(storages)} needs LUN {wwid} on {', '.join(scope.where)}; first run"
         f" `pathfleet storage set {quote(storages[0])} nodes={quote(','.join(scope.keeping))}`"
     )
 
 
-def remarks_of(usage: Usage) -> Iterator[str]:
+def remarks_before_unmapping(usage: Usage) -> Iterator[str]:
     """Yield what the admin must know before the array unmaps a retired LUN."""
     uses = usage.uses.values()
     # udev keeps LVM only from the disks that multipath claims (69-lvm.rules), and a retired LUN is blacklisted
@@ -284,7 +313,8 @@ def remarks_of(usage: Usage) -> Iterator[str]:
             "a partition of the LUN is a physical volume of LVM, and may have volumes of a node or a guest;"
             " `pvs` shows its group while the LUN has a map and no I/O is queued or stalled"
         )
-    if not any(use.usable for use in uses) and any(use.device and use.paths[len(use.stale) :] for use in uses):
+    has_map_with_undenied_path = any(use.device and len(use.paths) > len(use.stale) for use in uses)
+    if has_map_with_undenied_path and not any(use.usable for use in uses):
         yield "only some paths deny the LUN, and none can read it, so it may still exist and have a volume group"
 
 
@@ -295,11 +325,12 @@ async def entry_change(store: Store, wwid: str, scope: Scope) -> Plan:
     return await config_files.plan(store, lambda text: set_wwid(text, wwid, {"nodes": ",".join(scope.keeping)}))
 
 
-def _where(scope: Scope) -> str:
+def _nodes_text(scope: Scope) -> str:
     return ", ".join(scope.where) if scope.keeping or scope.without else "all nodes"
 
 
 def _steps(scope: Scope, uses: Mapping[str, MapUse], *, proxmox_configures: bool, has_entry: bool) -> Iterator[Step]:
+    """Yield the steps that the plan shows, in the order in which `retire` takes them."""
     if proxmox_configures and has_entry and not (scope.keeping or scope.leaves_entry):
         yield Step(None, "remove the entry of Proxmox VE, and wait until all nodes have applied that")
     for node, use in uses.items():
@@ -307,18 +338,21 @@ def _steps(scope: Scope, uses: Mapping[str, MapUse], *, proxmox_configures: bool
             yield Step(node, f"flush map {use.device} with {count(len(use.paths), 'path')}")
     for node in scope.where:
         yield Step(node, "delete the path devices of the LUN")
-    if scope.keeping and not scope.leaves_entry:
-        yield Step(None, f"if the LUN is on the allowlist, set its nodes to {','.join(scope.keeping)}")
-    elif not scope.leaves_entry and (has_entry or proxmox_configures):  # there each node has a list of its own
-        yield Step(None, "remove the LUN from the allowlist")
-    yield Step(None, f"stop expecting the LUN on {_where(scope)}")
+    if not scope.leaves_entry:
+        if scope.keeping:
+            yield Step(None, f"if the LUN is on the allowlist, set its nodes to {','.join(scope.keeping)}")
+        elif has_entry or proxmox_configures:  # with Proxmox VE, each node has a list of its own
+            yield Step(None, "remove the LUN from the allowlist")
+    yield Step(None, f"stop expecting the LUN on {_nodes_text(scope)}")
     for node in scope.where:
         if node not in scope.on_demand:
             yield Step(node, "give the LUN no map until it is allowed again")
 
 
-async def _place(store: Store, wwid: str) -> str | None:
+async def _place_on_array(store: Store, wwid: str) -> str | None:
+    """Return where the admin finds a LUN to unmap it, such as "number 3 on array a". None if the array is unknown."""
     view = (await live.look(store)).view
-    lun, array = view.matrix.lun(wwid, 0), view.fabric.array_name(wwid)
+    lun = view.matrix.lun(wwid, 0)
+    array = view.fabric.array_name(wwid)
     number = f"number {lun.number} " if lun and lun.number is not None else ""
     return array and f"{number}on array {array}"

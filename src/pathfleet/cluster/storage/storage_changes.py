@@ -14,7 +14,7 @@ from pathfleet.cluster.config.node_lists import resolved
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage.storages import Current, edited, read, unchanged, write
-from pathfleet.cluster.storage.stranding import harm_of
+from pathfleet.cluster.storage.stranding import find_harm
 from pathfleet.core.config.record import changed_values
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
@@ -79,7 +79,7 @@ async def change(
         before = current.storages.storages[name]
         if before.content == after.content and current.has(after.kind, name, after.properties):
             return ChangePlan(no_change=f"storage {name} has these properties")
-        harm = await harm_of(store, nodes, before, after)
+        harm = await find_harm(store, nodes, before, after)
         return replace(
             harm,
             changes=(f"change storage {name}: {', '.join(changed_values(_in_words(before), _in_words(after)))}",),
@@ -106,7 +106,7 @@ async def remove(store: Store, nodes: Nodes, name: str, consent: Consent, *, dig
         edit(current.text)
         what = f"remove storage {name}{' and its permissions' if await proxmox.configures(store) else ''}"
         return replace(
-            await harm_of(store, nodes, known[name], None),
+            await find_harm(store, nodes, known[name], None),
             changes=(f"{what}; its data stays, but guests with a disk in it can no longer start or migrate",),
             question=f"Remove storage {name}?",
             identity=_identity(known[name]),

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -19,20 +18,17 @@ from pathfleet.core.text.words import listed
 from pathfleet.core.use.guests.configs import Guests
 from pathfleet.core.use.guests.references import stranded
 from pathfleet.core.use.reports import has_shut_down
-from pathfleet.errors import NotFound, Unreachable
+from pathfleet.errors import NotFound, PathfleetError, Unreachable
 from pathfleet.store import Store
 
-if TYPE_CHECKING:
-    from pathfleet.core.matrix.column import Column
 
+async def find_harm(store: Store, nodes: Nodes, before: Storage, after: Storage | None) -> ChangePlan:
+    """Return the `dangers`, `unchecked`, `warnings` and `affected` of a change of a storage. Raises StoreError.
 
-async def harm_of(store: Store, nodes: Nodes, before: Storage, after: Storage | None) -> ChangePlan:
-    """Return the `dangers`, `unchecked`, `warnings` and `affected` of a change. None removes the storage.
-
-    Raises StoreError.
+    `after` is None if the change removes the storage.
     """
     if after and (after.nodes, after.disabled, after.content) == (before.nodes, before.disabled, before.content):
-        return ChangePlan()
+        return ChangePlan()  # only these properties can take a storage from its users
     guests = await platform_of(store).guests()
     of_guests = _harm_to_guests(guests or Guests(), before, after)
     of_volumes = await _harm_to_volumes(store, nodes, before, after, knows_guests=guests is not None)
@@ -40,7 +36,7 @@ async def harm_of(store: Store, nodes: Nodes, before: Storage, after: Storage | 
 
 
 def combined(plan: ChangePlan, harm: ChangePlan) -> ChangePlan:
-    """Return a plan with further harm."""
+    """Return a plan with the `dangers`, `unchecked`, `warnings` and `affected` of `harm` added."""
     return replace(
         plan,
         affected=tuple(dict.fromkeys(plan.affected + harm.affected)),
@@ -51,6 +47,7 @@ def combined(plan: ChangePlan, harm: ChangePlan) -> ChangePlan:
 
 
 def _harm_to_guests(guests: Guests, before: Storage, after: Storage | None) -> ChangePlan:
+    """Return the guests that lose a disk. That is a danger only if the guest needs the disk to start."""
     affected, warnings, dangers, unchecked = [], [], [], []
     for reference in stranded(guests, before, after):
         guest = f"{reference.guest.title} on {reference.guest.node}"
@@ -71,42 +68,59 @@ async def _harm_to_volumes(
     store: Store, nodes: Nodes, before: Storage, after: Storage | None, *, knows_guests: bool
 ) -> ChangePlan:
     """Query the nodes that lose a storage. With `knows_guests`, a node without a reply can hide no guest."""
-    if before.kind != "multipath" and (before.kind != "lvm" or before.vgname is None):
-        return ChangePlan()
+    is_lvm_with_group = before.kind == "lvm" and before.vgname is not None
+    if not is_lvm_with_group and before.kind != "multipath":
+        return ChangePlan()  # executors cannot list the volumes of other kinds
     members = (await store.members()).nodes
-    # a volume can stay active on a node that an earlier change has excluded
-    losing = [node for node in members if after is None or (before.serves(node) and not after.serves(node))]
+    losing = [*members]  # in a removal, because a volume can stay active on a node that an earlier change excluded
+    if after is not None:
+        losing = [node for node in members if before.serves(node) and not after.serves(node)]
     online = [node for node in losing if members[node].online is not False]
-    answers, errors = await asked(online, partial(_active_volumes, nodes, before))
-    affected, warnings, dangers, unchecked = [], [], [], []
-    for node in typed_names.in_order(answers):
-        active = answers[node]
-        affected += [f"{before.id}:{name} on {node}" for name in active]
-        if not active:
+    active, errors = await asked(online, partial(_active_volumes, nodes, before))
+    silent = {}
+    for node in typed_names.in_order(filter(before.serves, losing)):
+        if node not in active and not isinstance(errors.get(node), NotFound):  # NotFound: it lacks the group
+            silent[node] = errors.get(node) or Unreachable("the node is offline")
+    harm = _harm_to_active_volumes(before, active, is_removal=after is None)
+    if not silent:
+        return harm
+    return combined(harm, await _doubts_about_silent_nodes(store, before, silent, knows_guests=knows_guests))
+
+
+def _harm_to_active_volumes(
+    storage: Storage, active: Mapping[str, Mapping[str, bool]], *, is_removal: bool
+) -> ChangePlan:
+    """Return a danger for each node with an open volume, or with any in a removal. Closed ones get a warning."""
+    affected, warnings, dangers = [], [], []
+    for node in typed_names.in_order(active):
+        may_be_open = active[node]
+        if not may_be_open:
             continue
-        names = listed(active, 10)
-        fact = f"node {node}: {names} {'is' if len(active) == 1 else 'are'} active, and would lose storage {before.id}"
-        if after is None or any(active.values()):
+        affected += [f"{storage.id}:{volume} on {node}" for volume in may_be_open]
+        verb = "is" if len(may_be_open) == 1 else "are"
+        fact = f"node {node}: {listed(may_be_open, 10)} {verb} active, and would lose storage {storage.id}"
+        if is_removal or any(may_be_open.values()):
             dangers.append(f"{fact}; move or stop its guests and mounts, and deactivate each volume first")
         else:
             warnings.append(fact)
-    silent = [node for node in losing if node not in answers and before.serves(node)]
-    silent = [node for node in silent if not isinstance(errors.get(node), NotFound)]  # it lacks the group
-    columns: Mapping[str, Column] = {}
-    if silent:
-        from pathfleet.cluster.view import live  # noqa: PLC0415 - not needed while all nodes respond
+    return ChangePlan(affected=tuple(affected), warnings=tuple(warnings), dangers=tuple(dangers))
 
-        columns = (await live.look(store)).columns
-    for node in typed_names.in_order(silent):
-        error = errors.get(node) or Unreachable("the node is offline")
-        doubt = f"cannot check which volumes of {before.id} are active on {node}: {error}"
+
+async def _doubts_about_silent_nodes(
+    store: Store, storage: Storage, silent: Mapping[str, PathfleetError], *, knows_guests: bool
+) -> ChangePlan:
+    """Return an unfinished check for each node that may run an unknown guest, and a warning for the others."""
+    from pathfleet.cluster.view import live  # noqa: PLC0415 - not needed while all nodes respond
+
+    columns = (await live.look(store)).columns
+    warnings, unchecked = [], []
+    for node, error in silent.items():
+        doubt = f"cannot check which volumes of {storage.id} are active on {node}: {error}"
         if knows_guests or has_shut_down(columns.get(node)):
             warnings.append(doubt)
         else:
             unchecked.append(f"{doubt}; {REPAIR_NODE}" if isinstance(error, Unreachable) else doubt)
-    return ChangePlan(
-        affected=tuple(affected), warnings=tuple(warnings), dangers=tuple(dangers), unchecked=tuple(unchecked)
-    )
+    return ChangePlan(warnings=tuple(warnings), unchecked=tuple(unchecked))
 
 
 async def _active_volumes(nodes: Nodes, storage: Storage, node: str) -> dict[str, bool]:

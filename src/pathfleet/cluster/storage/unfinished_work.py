@@ -32,38 +32,40 @@ _END_SECONDS: Final = 10.0
 async def tracked(
     store: Store, work: Work, *, ends: tuple[type[Exception], ...] = (), is_atomic: bool = False
 ) -> AsyncIterator[None]:
-    """Keep the work of the body in the store until it is finished, with earlier runs of it. Raises StoreError.
+    """Record the work of the body in the store while it runs, so that an early end is visible. Raises StoreError.
 
-    After an error, it stays if anything may have changed. The errors in `ends` mean that nothing is left to do.
-    A body that `is_atomic` cannot stop halfway, but can finish an earlier run. Nested work is part of the outer.
+    Success removes the record, and those of earlier runs. After an error, it stays if anything may have changed.
+    The errors in `ends` count as success. A body that `is_atomic` cannot stop halfway, so it gets no record.
     """
-    made = progress.current()
-    if made.work:
+    so_far = progress.current()
+    if so_far.work:  # nested work is part of the outer one
         yield
         return
-    made.effects.clear()  # an action around the work is no step of it
+    so_far.effects.clear()  # an action around the work is no step of it
     run = Run(secrets.token_hex(8), work, 0, author().name, author().node or store.node)
-    made.work, is_finished, over = work, False, asyncio.Event()
+    so_far.work = work
+    is_finished = False
+    has_ended = asyncio.Event()
     renewing: asyncio.Task[None] | None = None
 
-    async def end() -> None:
-        over.set()
+    async def record_end() -> None:
+        has_ended.set()
         if renewing:  # a cancelled write could still reach the store later
             await renewing
         if is_finished:
-            made.work = None
+            so_far.work = None
             await patiently(lambda: _change(store, lambda other: work.includes(other.work)), _END_SECONDS)
-        elif made.has_changed and not is_atomic:
+        elif so_far.has_changed and not is_atomic:  # this run replaces the earlier ones, and counts as stopped
             await _change(store, lambda other: work.includes(other.work), replace(run, stopped=True))
-        else:
-            made.work = None
+        else:  # nothing has changed, so only the earlier runs stay
+            so_far.work = None
             await _change(store, lambda other: other.id == run.id)
 
     try:
         if not is_atomic:
             await finished(_renew(store, run))
-            renewing = asyncio.create_task(_keep_renewing(store, run, over))
-        with progress.collected(made):
+            renewing = asyncio.create_task(_keep_renewing(store, run, has_ended))
+        with progress.collected(so_far):
             yield
         is_finished = True
     except ends:
@@ -71,7 +73,7 @@ async def tracked(
         raise
     finally:
         try:
-            await finished(end())
+            await finished(record_end())
         except StoreError as error:  # the result of the work counts
             log.warning("end-of-work-not-recorded error=%s", error)
 
@@ -101,10 +103,11 @@ async def drop(store: Store, key: str) -> None:
     await _change(store, lambda run: run.work.key == key)
 
 
-async def _keep_renewing(store: Store, run: Run, over: asyncio.Event) -> None:
-    while not over.is_set():
+async def _keep_renewing(store: Store, run: Run, has_ended: asyncio.Event) -> None:
+    """Renew the time of a run until it ends, so that other nodes can tell it from one that was killed."""
+    while not has_ended.is_set():
         try:
-            await asyncio.wait_for(over.wait(), _RENEW_SECONDS)
+            await asyncio.wait_for(has_ended.wait(), _RENEW_SECONDS)
         except TimeoutError:
             with suppress(StoreError):
                 await _renew(store, run)
@@ -114,12 +117,15 @@ async def _renew(store: Store, run: Run) -> None:
     await _change(store, lambda other: other.id == run.id, run)
 
 
-async def _change(store: Store, leaves: Callable[[Run], bool], *added: Run) -> None:
+async def _change(store: Store, is_removed: Callable[[Run], bool], *added: Run) -> None:
     """Remove some runs, and add others with the current time."""
 
     def change(content: bytes | None) -> bytes | None:
         before = unfinished_work.salvage(content)
-        after = (*(run for run in before if not leaves(run)), *(replace(run, time=int(time.time())) for run in added))
+        after = (
+            *(run for run in before if not is_removed(run)),
+            *(replace(run, time=int(time.time())) for run in added),
+        )
         return content if after == before else unfinished_work.encode(after)
 
     await change_file(store, unfinished_work.FILE, change, form=unfinished_work.FORM)

@@ -24,7 +24,7 @@ from pathfleet.cluster.fabric import notes as fabric_notes
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage import unfinished_work
 from pathfleet.cluster.storage.bad_time import BadTime, cautions
-from pathfleet.cluster.storage.stranding import combined, harm_of
+from pathfleet.cluster.storage.stranding import combined, find_harm
 from pathfleet.cluster.store import losses, removals, store_files, tokens
 from pathfleet.cluster.store.backup import Backup
 from pathfleet.cluster.view import live
@@ -235,7 +235,7 @@ async def _with_stranding(store: Store, nodes: Nodes, others: Sequence[Replaceme
         if each.name == storagecfg.FILE:
             now, saved = _storages(each)
             for name, storage in now.items():
-                change = combined(change, await harm_of(store, nodes, storage, saved.get(name)))
+                change = combined(change, await find_harm(store, nodes, storage, saved.get(name)))
     return change
 
 
