@@ -37,8 +37,10 @@ class Harm(Struct, frozen=True):
     bad_time: tuple[str, ...] = ()
 
 
-def of(plan: Plan, review: Review, harm: Harm, renames: Collection[Rename], warnings: Collection[str]) -> ChangePlan:
-    """Return the plan of a change that gives new names to the maps in `renames`. `warnings` can include dangers."""
+def decide(
+    plan: Plan, review: Review, harm: Harm, renames: Collection[Rename], warnings: Collection[str]
+) -> ChangePlan:
+    """Return the plan for the consent. The maps in `renames` get new names. `warnings` can include dangers."""
     if not plan.changes and not renames and not plan.notes:
         return ChangePlan(no_change=plan.no_change or _why_no_change(review))
     dangers = (*plan.dangers, *harm.dangers, *review.dangers_on_nodes, *guests_losing_names(renames))
@@ -47,16 +49,11 @@ def of(plan: Plan, review: Review, harm: Harm, renames: Collection[Rename], warn
     question = None
     if renames:
         question = "Write this and rename the maps?" if plan.changes else "Rename these maps?"
-    elif plan.always_asks or notes.question or harm.disturbs or _removes(plan) or _can_harm(plan, review):
+    elif notes.question or harm.disturbs or _must_ask(plan, review):
         question = "Write this for the whole cluster?"
+    kept_names = () if renames else _names_kept_by_import(plan, review)
     return ChangePlan(
-        changes=(
-            *_summary(plan),
-            *review.sentences,
-            *renaming(renames),
-            *_keeping(plan, review, renames),
-            *notes.changes,
-        ),
+        changes=(*_summary(plan), *review.sentences, *renaming(renames), *kept_names, *notes.changes),
         affected=harm.affected,
         warnings=(*(warning for warning in warnings if warning not in objections), *review.unknown_nodes),
         dangers=dangers,
@@ -85,8 +82,9 @@ def _summary(plan: Plan) -> Iterator[str]:
         yield f"cluster: {record.summary(plan.before.files, plan.after.files)}"
 
 
-def _keeping(plan: Plan, review: Review, renames: Collection[Rename]) -> Iterator[str]:
-    if plan.is_import and not renames:
+def _names_kept_by_import(plan: Plan, review: Review) -> Iterator[str]:
+    """Yield a sentence for each map that an import renames only if the admin confirms that."""
+    if plan.is_import:
         nodes_by_names: dict[tuple[str, str], list[str]] = {}
         for rename in review.renames:
             nodes_by_names.setdefault((rename.before, rename.after), []).append(rename.node)
@@ -94,14 +92,16 @@ def _keeping(plan: Plan, review: Review, renames: Collection[Rename]) -> Iterato
             yield f"{named(nodes)}: map {before} keeps its name, unless you confirm the name {after}"
 
 
-def _removes(plan: Plan) -> bool:
-    luns = plan.before.configuration.wwids.keys() - plan.after.configuration.wwids.keys()
-    return bool(luns or (plan.before.overrides and not plan.after.overrides))
-
-
-def _can_harm(plan: Plan, review: Review) -> bool:
-    may_replace_values = plan.is_first and review.unknown and not plan.after.configuration.empty
-    return bool(review.dangers or review.cautions or review.hidden or review.replaced or may_replace_values)
+def _must_ask(plan: Plan, review: Review) -> bool:
+    """Return whether a change removes, hides or replaces something, or meets a danger or a bad time."""
+    if plan.always_asks or review.dangers or review.cautions:
+        return True
+    removes_luns = plan.before.configuration.wwids.keys() - plan.after.configuration.wwids.keys()
+    removes_overrides = plan.before.overrides and not plan.after.overrides
+    if removes_luns or removes_overrides or review.hidden or review.replaced:
+        return True
+    # the first configuration may also replace the values of a node that gave no reply
+    return bool(plan.is_first and review.unknown and not plan.after.configuration.empty)
 
 
 def renaming(renames: Collection[Rename]) -> Iterator[str]:

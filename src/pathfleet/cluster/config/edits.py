@@ -40,7 +40,7 @@ async def needs_consent(store: Store, node: str, setup: Setup, planned: Files, e
     view.update(time.time())
     # a hidden map needs consent whatever its users are, so no node is queried for them
     harm = await map_users.harm(store, cast("Nodes", None), {}, effects, {}, columns=view.matrix.columns)
-    decision = change_plan.of(plan, Review(hidden=tuple(hidden)), harm, (), ())
+    decision = change_plan.decide(plan, Review(hidden=tuple(hidden)), harm, (), ())
     return bool(decision.objections or decision.question)
 
 

@@ -81,18 +81,19 @@ async def preview(
     `naming` is a LUN whose map gets the configured alias, even if the plan does not change that. Raises BadRequest for
     an alias that another device of a node has; StoreError.
     """
-    lines = await asyncio.to_thread(plan.diff)
-    seen, harm = await _examine(store, nodes, plan, naming)
+    diff = await asyncio.to_thread(plan.diff)
+    review, harm = await _examine(store, nodes, plan, naming)
     after = plan.after
     digests = after.digest, after.overrides_digest, after.combined_digest
-    offer = [_IMPORT] if seen.replaced and not plan.is_import else []
-    warnings = *plan.warnings, *map(str, seen.replaced), *offer, *seen.warnings
-    chosen = choose(seen) if choose else seen.renames
-    planned = await asyncio.to_thread(change_plan.of, plan, seen, harm, chosen, warnings)
-    return Changed(False, *digests, lines, warnings, seen, after.proxmox_configures, planned)
+    offer = [_IMPORT] if review.replaced and not plan.is_import else []
+    warnings = *plan.warnings, *map(str, review.replaced), *offer, *review.warnings
+    chosen = choose(review) if choose else review.renames
+    decision = await asyncio.to_thread(change_plan.decide, plan, review, harm, chosen, warnings)
+    return Changed(False, *digests, diff, warnings, review, by_proxmox=after.proxmox_configures, plan=decision)
 
 
 async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -> tuple[Review, Harm]:
+    """Read the setup of each node. Return what the change does there, and what that means for the users of maps."""
     naming = naming and plan.before.configuration.wwid_of(naming)
     if not plan.changes and naming is None:
         return Review(), Harm()
@@ -100,49 +101,56 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
     confirmed = renames.decode(file.content if file else None)
     writer = writer_of(plan)
     unable = await writer.unable_nodes(store)
-    answers, errors = await ask(
-        nodes, typed_names.in_order({*(await store.members()).nodes} - {*unable}), tasks.ReadSetup()
-    )
-    found = await asyncio.to_thread(writer.effects, answers, confirmed, naming)
-    nodes_of = _nodes_of(answers)
-    _refuse_taken_aliases(found, nodes_of)
+    able = typed_names.in_order({*(await store.members()).nodes} - {*unable})
+    setups, errors = await ask(nodes, able, tasks.ReadSetup())
+    by_node = await asyncio.to_thread(writer.effects, setups, confirmed, naming)
+    nodes_by_lun = _nodes_by_lun(setups)
+    _refuse_taken_aliases(by_node, nodes_by_lun)
     estimated = await _by_last_reports(store, plan, errors) if errors else {}
-    renaming = found if writer.can_keep_names else found | estimated
-    new = await map_users.of_renamed(store, nodes, {node: there.renames for node, there in renaming.items()})
+    renaming = by_node if writer.can_keep_names else by_node | estimated  # Proxmox VE renames on silent nodes too
+    renamed = await map_users.of_renamed(store, nodes, {node: there.renames for node, there in renaming.items()})
+    hidden = _hidden(setups, by_node)
+    view = await live.look(store)
+    harm = await map_users.harm(store, nodes, _losing_all_paths(hidden), by_node, estimated, columns=view.columns)
+    bad_time = cautions_in(view.view) if plan.changes or renamed else BadTime()
+    worded = await asyncio.to_thread(_with_lun_names, plan, setups, by_node, await lun_list.given_names(store))
+    replaced = await asyncio.to_thread(_replaced, plan, setups) if plan.is_first else ()
     unknown = {node: str(error) for node, error in errors.items()} | unable
-    unknown |= {node: _NO_DAEMON for node, setup in answers.items() if setup.effective is None and plan.is_import}
-    added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
-    hidden = _hidden(answers, found)
-    now = await live.look(store)
-    harm = await map_users.harm(store, nodes, _going(hidden), found, estimated, columns=now.columns)
-    bad_time = cautions_in(now.view) if plan.changes or new else BadTime()
-    told = found | await asyncio.to_thread(_by_name, plan, answers, found, await lun_list.given_names(store))
-    seen = Review(
-        effects=together(told),
-        renames=new,
+    if plan.is_import:
+        unknown |= {node: _NO_DAEMON for node, setup in setups.items() if setup.effective is None}
+    review = Review(
+        effects=together(worded),
+        renames=renamed,
         unknown=unknown,
-        outranked=_outranked(found),
-        on_one_node={wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1},
-        dangers={node: there.dangers for node, there in found.items() if there.dangers},
+        outranked=_outranked(by_node),
+        on_one_node=_added_on_one_node(plan, nodes_by_lun) if len(setups) > 1 else {},
+        dangers={node: there.dangers for node, there in by_node.items() if there.dangers},
         cautions=(*bad_time.warnings, *harm.dangers, *harm.unchecked),
-        implied=writer.implied_renames(new, errors),
-        initramfs=await _with_initramfs(store, plan, answers),
+        implied=writer.implied_renames(renamed, errors),
+        initramfs=await _with_initramfs(store, plan, setups),
         hidden=hidden,
-        replaced=await asyncio.to_thread(_replaced, plan, answers) if plan.is_first else (),
-        values=_values(answers, found),
-        unlisted=_unlisted(plan, answers),
+        replaced=replaced,
+        values=_changed_values(setups, by_node),
+        unlisted=_unlisted(plan, setups),
     )
-    return seen, replace(harm, bad_time=bad_time.reasons)
+    return review, replace(harm, bad_time=bad_time.reasons)
 
 
-def _refuse_taken_aliases(found: Mapping[str, Effects], nodes_of: Mapping[str, set[str]]) -> None:
+def _added_on_one_node(plan: Plan, nodes_by_lun: Mapping[str, set[str]]) -> dict[str, str]:
+    """Return the LUNs that join the allowlist although only one node has them, each with that node."""
+    added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys()
+    return {wwid: min(nodes_by_lun[wwid]) for wwid in sorted(added) if len(nodes_by_lun.get(wwid, ())) == 1}
+
+
+def _refuse_taken_aliases(by_node: Mapping[str, Effects], nodes_by_lun: Mapping[str, set[str]]) -> None:
+    """Raise AliasTaken if another device has a wanted name, BadRequest if that is the same LUN in another case."""
     clashes: dict[str, str] = {}
-    for node, each in found.items():
-        for kept in each.taken:
-            # such as the boot LUNs of two nodes, which are both mpatha
-            ours, theirs = nodes_of.get(kept.wwid), nodes_of.get(kept.taken or "")
+    for node, there in by_node.items():
+        for kept in there.taken:
+            ours = nodes_by_lun.get(kept.wwid)
+            theirs = nodes_by_lun.get(kept.taken or "")
             if ours and theirs and ours.isdisjoint(theirs):
-                continue
+                continue  # no node has both, such as the boot LUNs of two nodes, which are both mpatha
             if kept.wwid.lower() == (kept.taken or "").lower():
                 why = (
                     f"the WWID {kept.wwid} and that of {kept.wanted!r} on node {node}, {kept.taken}, differ only in"
@@ -154,75 +162,74 @@ def _refuse_taken_aliases(found: Mapping[str, Effects], nodes_of: Mapping[str, s
         raise AliasTaken("; ".join(clashes.values()), clashes.keys())
 
 
-def _by_name(
-    plan: Plan, answers: Mapping[str, Setup], found: Mapping[str, Effects], given: Mapping[str, str]
+def _with_lun_names(
+    plan: Plan, setups: Mapping[str, Setup], by_node: Mapping[str, Effects], lun_names: Mapping[str, str]
 ) -> dict[str, Effects]:
-    """Return the effects on nodes with named LUNs, which use these names unless they are about the names of maps."""
-    named = {}
-    for node, setup in answers.items():
-        maps = {wwid: given.get(wwid, name) for wwid, name in setup.names.maps.items()}
-        if maps != setup.names.maps and found[node].effects:
-            named[node] = replace(setup, names=replace(setup.names, maps=maps))
-    return {
-        node: replace(
-            found[node],
-            effects=(
-                *(each for each in found[node].effects if each.about == "names"),
-                *(each for each in again.effects if each.about != "names"),
-            ),
-        )
-        for node, again in writer_of(plan).effects(named, {}, None).items()
-    }
+    """Return the effects with the names that admins gave to LUNs. Sentences about the names of maps stay."""
+    relabeled = {}
+    for node, setup in setups.items():
+        maps = {wwid: lun_names.get(wwid, name) for wwid, name in setup.names.maps.items()}
+        if maps != setup.names.maps and by_node[node].effects:
+            relabeled[node] = replace(setup, names=replace(setup.names, maps=maps))
+    worded = dict(by_node)
+    for node, again in writer_of(plan).effects(relabeled, {}, None).items():
+        about_names = (effect for effect in by_node[node].effects if effect.about == "names")
+        others = (effect for effect in again.effects if effect.about != "names")
+        worded[node] = replace(by_node[node], effects=(*about_names, *others))
+    return worded
 
 
-async def _with_initramfs(store: Store, plan: Plan, answers: Mapping[str, Setup]) -> tuple[str, ...]:
+async def _with_initramfs(store: Store, plan: Plan, setups: Mapping[str, Setup]) -> tuple[str, ...]:
     """Return the nodes whose `wwids` grows and is in their initramfs. No other file of a rollout is copied there."""
     if plan.before.content == plan.after.content:
         return ()
     growing = [
         node
-        for node, setup in answers.items()
+        for node, setup in setups.items()
         if plan.after.luns(node).wwids.keys() - plan.before.luns(node).wwids.keys() - {*setup.listed}
     ]
     values = await store.all_values() if growing else {}
-    told = ((node, column.read(values.get(node, {})).examination) for node in typed_names.in_order(growing))
-    return tuple(node for node, found in told if found and found.boot and found.boot.initramfs)
+    examinations = {node: column.read(values.get(node, {})).examination for node in typed_names.in_order(growing)}
+    boots = {node: examination.boot for node, examination in examinations.items() if examination}
+    return tuple(node for node, boot in boots.items() if boot and boot.initramfs)
 
 
-def _hidden(answers: Mapping[str, Setup], found: Mapping[str, Effects]) -> tuple[HiddenOn, ...]:
+def _hidden(setups: Mapping[str, Setup], by_node: Mapping[str, Effects]) -> tuple[HiddenOn, ...]:
     """Return the hidden maps, together if they have the same cause and the same nodes."""
-    on: dict[tuple[Hiding, str, str], list[str]] = {}
-    for node, of_node in found.items():
-        for wwid, cause in of_node.hidden.items():
-            on.setdefault((cause, wwid, answers[node].names.maps[wwid]), []).append(node)
+    nodes_by_map: dict[tuple[Hiding, str, str], list[str]] = {}
+    for node, there in by_node.items():
+        for wwid, cause in there.hidden.items():
+            nodes_by_map.setdefault((cause, wwid, setups[node].names.maps[wwid]), []).append(node)
     alike: dict[tuple[Hiding, tuple[str, ...]], dict[str, str]] = {}
-    for (cause, wwid, name), nodes in on.items():
+    for (cause, wwid, name), nodes in nodes_by_map.items():
         alike.setdefault((cause, tuple(nodes)), {})[wwid] = name
     return tuple(HiddenOn([*nodes], maps, cause) for (cause, nodes), maps in alike.items())
 
 
-def _unlisted(plan: Plan, answers: Mapping[str, Setup]) -> tuple[str, ...]:
-    wwids = {wwid for setup in answers.values() for wwid in setup.names.maps.keys() - setup.listed}
+def _unlisted(plan: Plan, setups: Mapping[str, Setup]) -> tuple[str, ...]:
+    """Return the LUNs that have a map on some node, but are neither in its `wwids` nor on the allowlist."""
+    wwids = {wwid for setup in setups.values() for wwid in setup.names.maps.keys() - setup.listed}
     return tuple(sorted(wwids - plan.before.configuration.wwids.keys()))
 
 
-def _replaced(plan: Plan, answers: Mapping[str, Setup]) -> tuple[ReplacedOn, ...]:
+def _replaced(plan: Plan, setups: Mapping[str, Setup]) -> tuple[ReplacedOn, ...]:
+    """Return the values of the nodes that the first configuration replaces, each with its nodes."""
     cached = cache(configured)
-    on: dict[tuple[str, str, str], list[str]] = {}
-    for node, setup in answers.items():
+    nodes_by_value: dict[tuple[str, str, str], list[str]] = {}
+    for node, setup in setups.items():
         before, after = (cached(files, setup.version, files.variant_of(node)) for files in (plan.before, plan.after))
         for value in effects.replaced(setup, before, after):
-            on.setdefault(value, []).append(node)
-    return tuple(ReplacedOn(nodes, *value) for value, nodes in on.items())
+            nodes_by_value.setdefault(value, []).append(node)
+    return tuple(ReplacedOn(nodes, *value) for value, nodes in nodes_by_value.items())
 
 
-def _going(hidden: Collection[HiddenOn]) -> dict[str, dict[str, str]]:
+def _losing_all_paths(hidden: Collection[HiddenOn]) -> dict[str, dict[str, str]]:
     """Return by node and WWID the names of the maps that may lose all paths."""
-    found: dict[str, dict[str, str]] = {}
+    names: dict[str, dict[str, str]] = {}
     for maps in hidden:
         for node in maps.nodes if maps.cause.is_whole else ():
-            found.setdefault(node, {}).update(maps.maps)
-    return found
+            names.setdefault(node, {}).update(maps.maps)
+    return names
 
 
 async def _by_last_reports(store: Store, plan: Plan, silent: Collection[str]) -> dict[str, Effects]:
@@ -238,38 +245,41 @@ async def _by_last_reports(store: Store, plan: Plan, silent: Collection[str]) ->
 
 
 def _map_names(values: Mapping[str, bytes]) -> dict[str, str]:
-    theirs = column.read(values).proxmox
-    mapped = (each for each in (theirs.luns if theirs else ()) if each.paths_total and not each.native)
-    return lun_list.map_names(values) | {each.wwid: each.name or each.wwid for each in mapped}
+    """Return by WWID the names of a node's maps, from its last report and that of Proxmox VE."""
+    names = lun_list.map_names(values)
+    if proxmox := column.read(values).proxmox:
+        names |= {lun.wwid: lun.name or lun.wwid for lun in proxmox.luns if lun.paths_total and not lun.native}
+    return names
 
 
-def _nodes_of(answers: Mapping[str, Setup]) -> dict[str, set[str]]:
+def _nodes_by_lun(setups: Mapping[str, Setup]) -> dict[str, set[str]]:
     """Return the nodes that have a disk or a map of each LUN."""
-    found: dict[str, set[str]] = {}
-    for node, setup in answers.items():
+    nodes: dict[str, set[str]] = {}
+    for node, setup in setups.items():
         for wwid in (*setup.luns, *setup.names.maps):
-            found.setdefault(wwid, set()).add(node)
-    return found
+            nodes.setdefault(wwid, set()).add(node)
+    return nodes
 
 
-def _outranked(found: Mapping[str, Effects]) -> tuple[OutrankedOn, ...]:
-    """Return each setting once for each cause, with the maps of all nodes."""
-    on: dict[Outranked, dict[str, Outranked]] = {}
-    for node, each in found.items():
-        for setting in each.outranked:
-            on.setdefault(replace(setting, luns=(), is_total=False), {})[node] = setting
+def _outranked(by_node: Mapping[str, Effects]) -> tuple[OutrankedOn, ...]:
+    """Return each outranked setting once for each cause, with the maps of all nodes."""
+    by_cause: dict[Outranked, dict[str, Outranked]] = {}
+    for node, there in by_node.items():
+        for setting in there.outranked:
+            by_cause.setdefault(replace(setting, luns=(), is_total=False), {})[node] = setting
+    joined = []
+    for cause, settings in by_cause.items():
+        luns = tuple(typed_names.in_order({lun for setting in settings.values() for lun in setting.luns}))
+        is_total = all(setting.is_total for setting in settings.values())
+        joined.append(OutrankedOn([*settings], replace(cause, luns=luns, is_total=is_total)))
+    return tuple(joined)
 
-    def joined(cause: Outranked, settings: Collection[Outranked]) -> Outranked:
-        luns = tuple(typed_names.in_order({lun for each in settings for lun in each.luns}))
-        return replace(cause, luns=luns, is_total=all(each.is_total for each in settings))
 
-    return tuple(OutrankedOn([*nodes], joined(cause, nodes.values())) for cause, nodes in on.items())
-
-
-def _values(answers: Mapping[str, Setup], found: Mapping[str, Effects]) -> tuple[ValuesOn, ...]:
+def _changed_values(setups: Mapping[str, Setup], by_node: Mapping[str, Effects]) -> tuple[ValuesOn, ...]:
+    """Return the new values of maps, with the nodes that have the same. A node without multipathd has none."""
     nodes_by_values: dict[tuple[Difference, ...], list[str]] = {}
-    for node, effects_there in found.items():
-        if answers[node].effective is not None:
+    for node, effects_there in by_node.items():
+        if setups[node].effective is not None:
             differences = (
                 Difference(value.section, value.keyword, value.after or "unset", value.before)
                 for value in effects_there.values

@@ -1,4 +1,7 @@
-"""Find the effects of a configuration change on a node: names and values of maps, and which LUNs get maps."""
+"""Find the effects of a configuration change on a node: names and values of maps, and which LUNs get maps.
+
+`before` and `after` are the files of the cluster. `now` and `then` are the node's effective settings with them.
+"""
 
 from __future__ import annotations
 
@@ -47,6 +50,7 @@ _UNSET_BY_PROXMOX = (
     f"when no path works, I/O is queued indefinitely, {UNTIL_RELOAD}; `pathfleet config status` names these maps; "
     "to make it fail without a reload, set `no-path-retry=fail` instead"
 )
+_NOT_APPLIED = "the node does not apply the change until you correct this"
 _CORRECT_FIRST = "correct this first, because Proxmox VE reconfigures multipathd"
 #: The kernel keeps these values when their keyword is gone.
 _LASTING = ("dev_loss_tmo", "eh_deadline", "max_retries")
@@ -99,47 +103,47 @@ def of(
     `confirmed` are renames that an administrator allowed earlier. `naming` is a LUN whose map gets the configured
     alias, even if the change does not affect that.
     """
-    then = map_names.after(
-        setup.names, after.drop_ins, confirmed=confirmed, gone=map_names.let_go(setup.names, setup.owned, after.wwids)
-    )
-    known = map_names.after(setup.names, before.drop_ins, confirmed=confirmed).kept
-    fresh = [kept for kept in then.kept if kept not in known or kept.wwid == naming]
-    new = _values(setup, before, after, _UNSET)
-    effects = (*_names(setup, then), *new.effects, *_luns(setup, before, after))
-    effects += tuple(_left_out(setup, before, after))
-    free, taken = tuple(kept for kept in fresh if kept.taken is None), tuple(kept for kept in fresh if kept.taken)
-    hidden = _unlisted(setup, before, after, setup.owned) | _blacklisted(setup, before, after, DropIns())
-    hidden |= hiding.by_new_wwids(new.values)
-    dangers = _dangers(setup, before, after, hidden, "the node does not apply the change until you correct this")
-    outranked = _outranked(setup, before, after)
+    gone = map_names.let_go(setup.names, setup.owned, after.wwids)
+    names = map_names.after(setup.names, after.drop_ins, confirmed=confirmed, gone=gone)
+    kept_before = map_names.after(setup.names, before.drop_ins, confirmed=confirmed).kept
+    renames = [kept for kept in names.kept if kept not in kept_before or kept.wwid == naming]
+    new = _value_effects(setup, before, after, _UNSET)
+    hidden = _hidden_by_allowlist(setup, before, after, setup.owned)
+    hidden |= _hidden_by_blacklist(setup, before, after, DropIns()) | hiding.by_new_wwids(new.values)
     return replace(
-        new, effects=effects, renames=free, taken=taken, outranked=outranked, dangers=(*dangers,), hidden=hidden
+        new,
+        effects=(
+            *_newly_pinned(setup, names),
+            *new.effects,
+            *_lun_effects(setup, before, after),
+            *_left_out(setup, before, after),
+        ),
+        renames=tuple(rename for rename in renames if rename.taken is None),
+        taken=tuple(rename for rename in renames if rename.taken),
+        outranked=_outranked(setup, before, after),
+        dangers=tuple(_dangers(setup, before, after, hidden, _NOT_APPLIED)),
+        hidden=hidden,
     )
 
 
 def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
     """Return the effects on a node that Proxmox VE configures. It renames maps that are in use too."""
     setup = replace(setup, names=proxmox.without_drop_ins(setup.names))
-    # until the migration, the files of pathfleet outrank those of Proxmox VE
-    ours = filter(None, (setup.names.ours.baseline, setup.names.ours.overrides, setup.names.ours.names))
-    seen = replace(setup.names, later=(*setup.names.later, *ours))
-    renames = map_names.renamed(seen, before.drop_ins, after.drop_ins)
-    unmigrated = map_names.renamed(setup.names, before.drop_ins, after.drop_ins)
-    staying = [each.name for each in unmigrated if each not in renames]
-    renames += tuple(_by_devices(setup, seen, before, after, but={each.wwid for each in unmigrated}))
-    free = tuple(each for each in renames if each.taken is None)
-    taken = tuple(each for each in renames if each.taken is not None)
-    new = _values(setup, before, after, _UNSET_BY_PROXMOX)
-    effects = *new.effects, *_luns(setup, before, after)
+    renames, staying = _renames_by_proxmox(setup, before, after)
+    new = _value_effects(setup, before, after, _UNSET_BY_PROXMOX)
+    effects = *new.effects, *_lun_effects(setup, before, after)
     if staying:
         effects += (Effect("names", f"maps keep their names until `pathfleet config migrate`: {some(staying)}"),)
-    leaving = (before.wwids - after.wwids).intersection(setup.owned)
-    hidden = _unlisted(setup, before, after, leaving) | _blacklisted(setup, before, after, setup.names.ours)
-    hidden |= hiding.by_new_wwids(new.values)
-    dangers = _dangers(setup, before, after, hidden, _CORRECT_FIRST)
-    outranked = _outranked(setup, before, after)
+    hidden = _hidden_by_allowlist(setup, before, after, (before.wwids - after.wwids).intersection(setup.owned))
+    hidden |= _hidden_by_blacklist(setup, before, after, setup.names.ours) | hiding.by_new_wwids(new.values)
     return replace(
-        new, effects=effects, renames=free, taken=taken, outranked=outranked, dangers=(*dangers,), hidden=hidden
+        new,
+        effects=effects,
+        renames=tuple(rename for rename in renames if rename.taken is None),
+        taken=tuple(rename for rename in renames if rename.taken is not None),
+        outranked=_outranked(setup, before, after),
+        dangers=tuple(_dangers(setup, before, after, hidden, _CORRECT_FIRST)),
+        hidden=hidden,
     )
 
 
@@ -148,19 +152,32 @@ def of_migration(setup: Setup, after: Configured) -> Effects:
     setup = replace(setup, names=proxmox.without_drop_ins(setup.names))
     before = replace(after, drop_ins=setup.names.ours)
     dangers = tuple(_dangers(setup, before, after, {}, _CORRECT_FIRST))
-    return replace(_values(setup, before, after, _UNSET_BY_PROXMOX), dangers=dangers)
+    return replace(_value_effects(setup, before, after, _UNSET_BY_PROXMOX), dangers=dangers)
 
 
-def _by_devices(setup: Setup, seen: Seen, before: Configured, after: Configured, *, but: set[str]) -> Iterator[Kept]:
+def _renames_by_proxmox(setup: Setup, before: Configured, after: Configured) -> tuple[list[Kept], list[str]]:
+    """Return the renames, and the maps that keep their names because pathfleet's files outrank until the migration."""
+    ours = filter(None, (setup.names.ours.baseline, setup.names.ours.overrides, setup.names.ours.names))
+    with_ours = replace(setup.names, later=(*setup.names.later, *ours))
+    renames = [*map_names.renamed(with_ours, before.drop_ins, after.drop_ins)]
+    after_migration = map_names.renamed(setup.names, before.drop_ins, after.drop_ins)
+    staying = [rename.name for rename in after_migration if rename not in renames]
+    decided = {rename.wwid for rename in after_migration}
+    renames += (kept for kept in _renames_by_devices(setup, with_ours, before, after) if kept.wwid not in decided)
+    return renames, staying
+
+
+def _renames_by_devices(setup: Setup, seen: Seen, before: Configured, after: Configured) -> Iterator[Kept]:
     """Yield the maps without an alias that a device entry renames, because it changes `user_friendly_names`."""
     files = merged((*seen.earlier, after.drop_ins.baseline, *seen.later))
     now, then = map(Resolver, _settings(setup, before, after))
     for wwid, name in seen.maps.items():
-        if wwid not in but and not files.get(("multipaths", wwid, "alias")):
-            was, will = (each.choose(wwid, setup.model(wwid), "user_friendly_names").value for each in (now, then))
-            new = seen.bindings.get(wwid, map_names.NEW) if will == "yes" else wwid
-            if (was == "yes") != (will == "yes") and new != name:
-                yield Kept(wwid, name, new)
+        if not files.get(("multipaths", wwid, "alias")):
+            was_friendly = now.choose(wwid, setup.model(wwid), "user_friendly_names").value == "yes"
+            is_friendly = then.choose(wwid, setup.model(wwid), "user_friendly_names").value == "yes"
+            new_name = seen.bindings.get(wwid, map_names.NEW) if is_friendly else wwid
+            if was_friendly != is_friendly and new_name != name:
+                yield Kept(wwid, name, new_name)
 
 
 def why_keep_queueing(setup: Setup, before: Configured, after: Configured) -> str | None:
@@ -183,18 +200,20 @@ def losing_queued_io(setup: Setup, before: Configured, after: Configured) -> lis
 
 
 def _dangers(
-    setup: Setup, before: Configured, after: Configured, hidden: Mapping[str, Hiding], if_fatal: str
+    setup: Setup, before: Configured, after: Configured, hidden: Mapping[str, Hiding], consequence: str
 ) -> Iterator[str]:
+    """Yield why multipathd must not reread its files: a fatal line, waiting I/O, or a local line that hides maps."""
     if stopping := fatal.lines(setup.names, after.drop_ins, setup.version):
-        yield f"{some(stopping)}; {if_fatal}"
+        yield f"{some(stopping)}; {consequence}"
     if why := why_wait(setup.stranded) or why_not_reload(setup.stalled) or why_keep_queueing(setup, before, after):
-        yield f"{why}; {if_fatal}"
+        yield f"{why}; {consequence}"
     for cause in dict.fromkeys(hidden.values()):
         if cause.is_local:
             yield cause.text(some(sorted(setup.names.maps[wwid] for wwid in hidden if hidden[wwid] == cause)))
 
 
-def _blacklisted(setup: Setup, before: Configured, after: Configured, staying: DropIns) -> dict[str, Hiding]:
+def _hidden_by_blacklist(setup: Setup, before: Configured, after: Configured, staying: DropIns) -> dict[str, Hiding]:
+    """Return the maps that the new blacklist hides. `staying`: the files of pathfleet that the change leaves."""
     return hiding.by_blacklist(
         setup.models,
         setup.paths,
@@ -205,81 +224,91 @@ def _blacklisted(setup: Setup, before: Configured, after: Configured, staying: D
     )
 
 
-def _unlisted(setup: Setup, before: Configured, after: Configured, owned: Collection[str]) -> dict[str, Hiding]:
+def _hidden_by_allowlist(
+    setup: Setup, before: Configured, after: Configured, owned: Collection[str]
+) -> dict[str, Hiding]:
     """Return the maps that `wwids` lacks afterward. Only `strict` ends a running map for that (should_multipath)."""
     others = setup.names.maps.keys() - after.wwids
-    found = dict.fromkeys(sorted(others.intersection(owned)), Hiding("allowlist"))
+    hidden = dict.fromkeys(sorted(others.intersection(owned)), Hiding("allowlist"))
     if unlisted := sorted(others.difference(setup.listed, owned)):
         then = _settings(setup, before, after)[1]
         if then.get(_POLICY) == STRICT and then.get(("defaults", "wwids_file"), WWIDS) == WWIDS:
-            found |= dict.fromkeys(unlisted, Hiding("find_multipaths"))
-    return found
+            hidden |= dict.fromkeys(unlisted, Hiding("find_multipaths"))
+    return hidden
 
 
 def replaced(setup: Setup, before: Configured, after: Configured) -> list[tuple[str, str, str]]:
     """Return keyword, running and new value where a change replaces a local value, or one that every baseline sets."""
     now, then = map(Resolver, _settings(setup, before, after))
-    own = merged((*setup.names.earlier, *setup.names.later))
+    local = merged((*setup.names.earlier, *setup.names.later))
     models = {Model(), *map(setup.model, setup.names.maps)}
-    found = set()
+    values = set()
     for key in after.settings:
         keyword = key[-1]
         if keyword in ("alias", "reservation_key") or key[0].startswith("blacklist"):  # these have their own effects
             continue
+        # the section of a LUN affects only that LUN, and any other section can affect each model
         luns = [(key[1], setup.model(key[1]))] if key[0] == "multipaths" else [("", model) for model in models]
         for wwid, model in luns:
-            was, will = now.choose(wwid, model, keyword), then.choose(wwid, model, keyword)
-            if was.value and will.value and was.value != will.value and (was.key in own or key in _IMPLIED):
-                found.add((keyword, was.value, will.value))
-    return sorted(found)
+            old = now.choose(wwid, model, keyword)
+            new = then.choose(wwid, model, keyword)
+            is_local_or_implied = old.key in local or key in _IMPLIED
+            if old.value and new.value and old.value != new.value and is_local_or_implied:
+                values.add((keyword, old.value, new.value))
+    return sorted(values)
 
 
 def _outranked(setup: Setup, before: Configured, after: Configured) -> tuple[Outranked, ...]:
+    """Return the changed settings that some maps will not use, because another section wins."""
     layers = Layers(_settings(setup, before, after)[1], after.settings, merged(setup.names.later))
     luns = [MappedLun(wwid, name, setup.model(wwid)) for wwid, name in setup.names.maps.items()]
     return tuple(outranking.of_change(layers, before.settings, luns))
 
 
-def _names(setup: Setup, then: Names) -> Iterator[Effect]:
-    there = map_names.pinned(setup.names.ours.names)
-    given = {kept.wwid for kept in then.kept}
-    if fresh := sorted(name for wwid, name in then.pins.items() if wwid not in there and wwid not in given):
-        yield Effect("names", f"maps keep their names: {some(fresh)}")
+def _newly_pinned(setup: Setup, names: Names) -> Iterator[Effect]:
+    """Yield the maps whose names the node starts to pin. Those with another alias are listed as renames instead."""
+    known = {*map_names.pinned(setup.names.ours.names), *(kept.wwid for kept in names.kept)}
+    if pinned := sorted(name for wwid, name in names.pins.items() if wwid not in known):
+        yield Effect("names", f"maps keep their names: {some(pinned)}")
 
 
-def _values(setup: Setup, before: Configured, after: Configured, if_unset: str) -> Effects:
+def _value_effects(setup: Setup, before: Configured, after: Configured, if_unset: str) -> Effects:
     """Return the values and times that change for the maps. `if_unset`: the meaning of an unset `no_path_retry`."""
     now, then = _settings(setup, before, after)
     edited = resolved_values.edited_keywords(before.settings, after.settings)
-    found = _compared(setup, now, then, edited, if_unset)
-    if not found.steered:
-        return found
-    # the node may not have applied the previous change yet, which had its own consent
+    from_running = _compared(setup, now, then, edited, if_unset)
+    if not from_running.steered:
+        return from_running
+    # The node may not have applied the previous change yet, which had its own consent. So only what also differs from
+    # the settings that it `promised` needs a new one.
     running_later = {key: now[key] for key in merged(setup.names.later) if key in now}
     promised = layered(now, before.settings, running_later)
     if [*promised.items()] == [*now.items()]:  # the order of device entries counts
-        return found
-    own = _compared(setup, promised, then, edited, if_unset)
-    alters_queueing = found.alters_queueing and own.alters_queueing
-    return replace(found, steered=found.steered & own.steered, alters_queueing=alters_queueing)
+        return from_running
+    from_promised = _compared(setup, promised, then, edited, if_unset)
+    alters_queueing = from_running.alters_queueing and from_promised.alters_queueing
+    return replace(from_running, steered=from_running.steered & from_promised.steered, alters_queueing=alters_queueing)
 
 
 def _compared(setup: Setup, now: Settings, then: Settings, edited: Collection[str], if_unset: str) -> Effects:
+    """Return the effects of the step from `now` to `then` on values and times. `edited`: the changed keywords."""
     values = resolved_values.compare(now, then, setup.models, edited)
     polling = then.get(("defaults", "polling_interval"), "")
     effects = []
     for value in values:
-        maps = _which(setup, [setup.names.maps[wwid] for wwid in value.wwids])
+        maps = _maps_text(setup, [setup.names.maps[wwid] for wwid in value.wwids])
         if value.keyword == _RETRY:
-            meaning = _meaning(value.after, int(polling) if polling.isdigit() else _POLLING_SECONDS)
+            meaning = _meaning_of_retry(value.after, int(polling) if polling.isdigit() else _POLLING_SECONDS)
             if value.after is None and value.before not in (None, "fail", "0"):
                 meaning = if_unset
             effects.append(Effect("queueing", value.text(maps, meaning)))
-        elif value.keyword != _POLICY[1]:  # `_policy` tells which disks get maps
+        elif value.keyword != _POLICY[1]:  # `_policy_effects` tells which disks get maps
             effects.append(Effect("values", value.text(maps)))
     steered = {wwid for value in values if value.keyword in resolved_values.STEERING_IO for wwid in value.wwids}
     for what, wwids in _new_times(setup, now, then).items():
-        effects.append(Effect("queueing", f"for {_which(setup, [setup.names.maps[wwid] for wwid in wwids])}, {what}"))
+        effects.append(
+            Effect("queueing", f"for {_maps_text(setup, [setup.names.maps[wwid] for wwid in wwids])}, {what}")
+        )
         steered.update(wwids)
     effects += _only_for_new_maps(setup, values)
     alters_queueing = any(effect.about == "queueing" for effect in effects)
@@ -306,6 +335,7 @@ def _new_times(setup: Setup, now: Settings, then: Settings) -> dict[str, list[st
 
 
 def _maps_with_equal_times(setup: Setup, now: Settings, then: Settings) -> Iterator[list[str]]:
+    """Yield the WWIDs in groups with equal settings and timers, so that one map can stand for its group."""
     for wwids in resolved_values.alike(setup.models, now, then):
         by_timers: dict[Hashable, list[str]] = {}
         for wwid in wwids:
@@ -314,20 +344,22 @@ def _maps_with_equal_times(setup: Setup, now: Settings, then: Settings) -> Itera
         yield from by_timers.values()
 
 
-def _which(setup: Setup, maps: Collection[str]) -> str:
+def _maps_text(setup: Setup, maps: Collection[str]) -> str:
     return "all maps" if len(maps) == len(setup.names.maps) else some(sorted(maps))
 
 
 def _settings(setup: Setup, before: Configured, after: Configured) -> tuple[Settings, Settings]:
     """Return the effective settings before and after the change. multipathd then reads the local files again too."""
-    old, new = before.settings, after.settings
+    old = before.settings
     files = *setup.names.earlier, before.drop_ins.baseline, before.drop_ins.overrides, *setup.names.later
     now = merged(files) if setup.effective is None else of_node(setup.effective, files)
-    kept = {key: value for key, value in now.items() if key not in old}
-    return now, layered(kept, accepted(setup.names.earlier, now), new, accepted(setup.names.later, now))
+    not_of_cluster = {key: value for key, value in now.items() if key not in old}
+    return now, layered(
+        not_of_cluster, accepted(setup.names.earlier, now), after.settings, accepted(setup.names.later, now)
+    )
 
 
-def _meaning(retry: str | None, polling: int) -> str:
+def _meaning_of_retry(retry: str | None, polling: int) -> str:
     if retry == "queue":
         return "while no path works, I/O is queued indefinitely"
     if retry is not None and retry.isdigit() and int(retry):
@@ -335,34 +367,39 @@ def _meaning(retry: str | None, polling: int) -> str:
     return "when no path works, I/O fails immediately"
 
 
-def _luns(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
-    maps = setup.names.maps
+def _lun_effects(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
+    """Yield which LUNs get or lose a map, and what else the change does besides names and values of maps."""
     now, then = _settings(setup, before, after)
-    added, removed = after.wwids - before.wwids, before.wwids - after.wwids
-    blocked = _blocked(setup, after, sorted(added - {*maps}))
+    yield from _new_maps(setup, after, sorted(after.wwids - before.wwids - {*setup.names.maps}))
+    leaving = (before.wwids - after.wwids).intersection(setup.names.maps)
+    if removed := sorted(setup.names.maps[wwid] for wwid in leaving.intersection(setup.owned)):
+        returning = "" if then.get(_POLICY, STRICT) == STRICT else ", but return unless a blacklist hides them"
+        yield Effect("luns", f"maps that are removed when they are not in use{returning}: {some(removed)}")
+    if kept := sorted(setup.names.maps[wwid] for wwid in leaving.difference(setup.owned)):
+        yield Effect("luns", f"maps that are kept, because local files allow them: {some(kept)}")
+    if _POLICY in then:
+        yield from _policy_effects(setup, now.get(_POLICY, STRICT), then[_POLICY], after)
+    yield from _lost_reservation_keys(setup, before, after)
+    yield from _needed_restarts(now, then)
+
+
+def _new_maps(setup: Setup, after: Configured, added: list[str]) -> Iterator[Effect]:
+    """Yield whether and when the node gets maps of the LUNs that are `added` to the allowlist."""
+    blocked = _why_no_maps(setup, after, added)
     for why in dict.fromkeys(blocked.values()):
         yield Effect("luns", f"will get no map of {some([wwid for wwid in blocked if blocked[wwid] == why])}: {why}")
-    if fresh := sorted(added - {*maps, *blocked}):
-        seen = [wwid for wwid in fresh if wwid in setup.luns]
-        if seen:
-            yield Effect("luns", f"will get a map of {some(seen)}")
-        for is_of_others, rest in (False, ""), (True, ", unless it was retired there; `nodes` leaves this node out"):
-            if unseen := [wwid for wwid in fresh if wwid not in seen and (wwid in after.of_others) is is_of_others]:
-                yield Effect("luns", f"will get a map of {some(unseen)} when it sees the LUN{rest}")
-    returning = "" if then.get(_POLICY, STRICT) == STRICT else ", but return unless a blacklist hides them"
-    for word, owned in (
-        (f"removed when they are not in use{returning}", True),
-        ("kept, because local files allow them", False),
-    ):
-        if going := sorted(maps[wwid] for wwid in removed if wwid in maps and (wwid in setup.owned) is owned):
-            yield Effect("luns", f"maps that are {word}: {some(going)}")
-    if _POLICY in then:
-        yield from _policy(setup, now.get(_POLICY, STRICT), then[_POLICY], after)
-    yield from _keys(setup, before, after)
-    yield from _restarts(now, then)
+    allowed = [wwid for wwid in added if wwid not in blocked]
+    if seen := [wwid for wwid in allowed if wwid in setup.luns]:
+        yield Effect("luns", f"will get a map of {some(seen)}")
+    unseen = [wwid for wwid in allowed if wwid not in seen]
+    if for_node := [wwid for wwid in unseen if wwid not in after.of_others]:
+        yield Effect("luns", f"will get a map of {some(for_node)} when it sees the LUN")
+    if for_others := [wwid for wwid in unseen if wwid in after.of_others]:
+        unless = "unless it was retired there; `nodes` leaves this node out"
+        yield Effect("luns", f"will get a map of {some(for_others)} when it sees the LUN, {unless}")
 
 
-def _restarts(now: Settings, then: Settings) -> Iterator[Effect]:
+def _needed_restarts(now: Settings, then: Settings) -> Iterator[Effect]:
     for keyword in drift.NEED_RESTART:
         if drift.needs_restart(keyword, now.get(("defaults", keyword)), then.get(("defaults", keyword))):
             yield Effect(
@@ -378,7 +415,7 @@ def _only_for_new_maps(setup: Setup, values: Collection[NewValue]) -> Iterator[E
             yield Effect("luns", f"existing maps {verb} a reboot for the change of {keyword}: {some(late)}")
 
 
-def _blocked(setup: Setup, after: Configured, wwids: list[str]) -> dict[str, str]:
+def _why_no_maps(setup: Setup, after: Configured, wwids: list[str]) -> dict[str, str]:
     """Return by WWID why new LUNs of the allowlist get no map."""
     if not wwids:
         return {}
@@ -388,14 +425,14 @@ def _blocked(setup: Setup, after: Configured, wwids: list[str]) -> dict[str, str
     return {wwid: why for wwid in wwids if (why := hiding.why_no_map(settings, disks[wwid]))}
 
 
-def _keys(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
+def _lost_reservation_keys(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
     """Yield the maps whose key from a local file the cluster configuration starts to outrank."""
     seen = setup.names
-    own, old, new = (
+    local, old, new = (
         reservations.of_luns(merged((*seen.earlier, ours.baseline, ours.overrides, *seen.later)), seen.maps)
         for ours in (DropIns(), before.drop_ins, after.drop_ins)
     )
-    if lost := sorted(seen.maps[wwid] for wwid, key in own.items() if key == old.get(wwid) != new.get(wwid)):
+    if lost := sorted(seen.maps[wwid] for wwid, key in local.items() if old.get(wwid) == key and new.get(wwid) != key):
         yield Effect("luns", f"maps that lose the node's own reservation key, which fencing may need: {some(lost)}")
 
 
@@ -408,14 +445,16 @@ def _left_out(setup: Setup, before: Configured, after: Configured) -> Iterator[E
         yield Effect("luns", f"{what}; `pathfleet config import` adds the LUNs of a node")
 
 
-def _policy(setup: Setup, now: str, then: str, after: Configured) -> Iterator[Effect]:
-    maps = setup.names.maps
-    if then not in (now, STRICT):
-        which = "all disks with several paths" if then in ("on", "smart") else "all disks, even local ones,"
-        others = sorted({*setup.luns} - {*maps, *after.wwids})
-        affected = f"; this can affect {some(others)}" if others else ""
-        yield Effect("luns", f"{which} get a map unless a blacklist hides them (find_multipaths was {now}){affected}")
-    elif then != now:
+def _policy_effects(setup: Setup, now: str, then: str, after: Configured) -> Iterator[Effect]:
+    """Yield which disks get maps if `find_multipaths` changes from `now` to `then`."""
+    if then == now:
+        return
+    if then == STRICT:
         what = f"new LUNs get a map only if they are on the allowlist (find_multipaths was {now})"
         keep = f"`pathfleet config set find-multipaths={argument(now, 'VALUE')}`"
         yield Effect("luns", f"{what}; if LUNs appear on demand, run {keep}")
+    else:
+        which = "all disks with several paths" if then in ("on", "smart") else "all disks, even local ones,"
+        others = sorted({*setup.luns} - {*setup.names.maps, *after.wwids})
+        affected = f"; this can affect {some(others)}" if others else ""
+        yield Effect("luns", f"{which} get a map unless a blacklist hides them (find_multipaths was {now}){affected}")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import chain
 from typing import Final
@@ -51,14 +51,13 @@ class Hiding(Struct, frozen=True, rename="kebab"):
         if not self.is_sure:
             return f"cannot check whether {self.entry} hides {maps}; {harm}"
         if not self.is_whole:
-            maps, harm = f"some paths of {maps}", "multipathd stops using them"
-        remedy = (
-            "; remove the line, or if you want this, first run `multipathd reconfigure` there"
-            " while all maps have a path"
-        )
-        if not self.is_local:
-            remedy = "; if you want this, first run `multipath -f MAP` there" if self.is_whole else ""
-        return f"{self.entry} hides {maps}: {harm}, and that can stop the rollout{remedy}"
+            maps = f"some paths of {maps}"
+            harm = "multipathd stops using them"
+        fact = f"{self.entry} hides {maps}: {harm}, and that can stop the rollout"
+        if self.is_local:
+            reread = "`multipathd reconfigure` there while all maps have a path"
+            return f"{fact}; remove the line, or if you want this, first run {reread}"
+        return f"{fact}; if you want this, first run `multipath -f MAP` there" if self.is_whole else fact
 
 
 def by_blacklist(
@@ -75,83 +74,127 @@ def by_blacklist(
     `effective` is the reply to `show config`, and `local` has name and text of the local files. `before` and `after`
     are the texts of the cluster.
     """
-    old, new = ([entry for text in texts if text for entry in path_choice.of_file(text)] for texts in (before, after))
-    own = path_choice.places_in(local)
-    running = dict.fromkeys(old, 0) if effective is None else path_choice.of_output(effective)
-    places = {entry: BUILT_IN for entry in running if entry.is_built_in} | dict.fromkeys(new, "overrides") | own
-    had = [entry for entry in (*running, *old) if entry.is_exception]
-    lost = {entry.keyword for entry in had if entry not in places}
-    entries = [entry for entry in places if entry.is_exception or entry.keyword in lost or entry not in running]
-    needs_property = any(entry.keyword == "property" and entry.is_exception for entry in entries)
-    needs_another = "property" in lost or all(entry.keyword != "property" for entry in had)
-    if effective is not None and needs_property and needs_another:
-        entries.append(NO_PROPERTY)
+    change = _BlacklistChange(effective, local, before, after)
+    entries = change.entries_to_check()
     keywords = {entry.keyword for entry in entries if not entry.is_exception}
     if not keywords:
         return {}
-    # without multipathd, nothing suggests that a local line is new
-    passed = frozenset(entry for entry in own if effective is None and entry.keyword not in lost)
     luns = tuple(_disks(wwid, model, paths, by_name="devnode" in keywords) for wwid, model in models.items())
-    found: dict[str, Hiding] = {}
-    for wwid, obstacles in zip(models, _obstacles(tuple(entries), passed, luns), strict=True):
-        hits = [of_disk[0] for of_disk in obstacles if of_disk]
-        sure = [hit for hit in hits if hit.is_sure]
-        if hits and (entry := (sure or hits)[0].entry):
-            what = f"{entry} ({places[entry]})" if entry in places else str(entry)
-            if entry in running:
-                what += ", which loses an exception,"
-            is_local = entry in own and entry not in running
-            found[wwid] = Hiding(entry.keyword, what, is_local, bool(sure), len(sure) in (0, len(obstacles)))
-    return found
+    causes = map(change.hiding, _obstacles(entries, change.passed_entries(), luns))
+    return {wwid: cause for wwid, cause in zip(models, causes, strict=True) if cause}
+
+
+class _BlacklistChange:
+    """The entries that multipathd has now, and the places of those that it has after it reads all files again."""
+
+    def __init__(
+        self,
+        effective: str | None,
+        local: Sequence[tuple[str, str]],
+        before: Iterable[str | None],
+        after: Iterable[str | None],
+    ) -> None:
+        old = _entries_in(before)
+        self._has_daemon = effective is not None
+        self._running = old if effective is None else path_choice.of_output(effective)
+        self._local = path_choice.places_in(local)
+        self._places = _places(self._running, after) | self._local
+        self._old_exceptions = [entry for entry in (*self._running, *old) if entry.is_exception]
+        #: The keywords that lose an exception. Their old entries can then hide a running map.
+        self._exposed = {entry.keyword for entry in self._old_exceptions if entry not in self._places}
+
+    def entries_to_check(self) -> tuple[Entry, ...]:
+        """Return the entries that can hide a running map, and all exceptions. The maps have passed the others."""
+        entries = tuple(
+            entry
+            for entry in self._places
+            if entry.is_exception or entry.keyword in self._exposed or entry not in self._running
+        )
+        # an exception by property hides each disk that matches none, so the first or a lost one can hide more
+        needs_property = any(entry.keyword == "property" and entry.is_exception for entry in entries)
+        needed_property = any(entry.keyword == "property" for entry in self._old_exceptions)
+        is_stricter = not needed_property or "property" in self._exposed
+        return (*entries, NO_PROPERTY) if self._has_daemon and needs_property and is_stricter else entries
+
+    def passed_entries(self) -> frozenset[Entry]:
+        """Return the local entries that count as old in a doubt: without multipathd, nothing shows that one is new."""
+        if self._has_daemon:
+            return frozenset()
+        return frozenset(entry for entry in self._local if entry.keyword not in self._exposed)
+
+    def hiding(self, obstacles_by_path: Sequence[Sequence[Obstacle]]) -> Hiding | None:
+        """Return why a map whose paths meet these obstacles is hidden, None if no entry hits it."""
+        hits = [obstacles[0] for obstacles in obstacles_by_path if obstacles]  # sure ones come first
+        sure_hits = [hit for hit in hits if hit.is_sure]
+        entry = (sure_hits or hits)[0].entry if hits else None
+        if entry is None:
+            return None
+        text = f"{entry} ({self._places[entry]})" if entry in self._places else str(entry)
+        if entry in self._running:
+            text += ", which loses an exception,"
+        is_local = entry in self._local and entry not in self._running
+        keeps_paths = 0 < len(sure_hits) < len(obstacles_by_path)
+        return Hiding(entry.keyword, text, is_local=is_local, is_sure=bool(sure_hits), is_whole=not keeps_paths)
+
+
+def _entries_in(texts: Iterable[str | None]) -> Collection[Entry]:
+    return dict.fromkeys(entry for text in texts if text for entry in path_choice.of_file(text))
+
+
+def _places(running: Iterable[Entry], cluster_texts: Iterable[str | None]) -> dict[Entry, str]:
+    """Return the built-in entries and those of the cluster, each with the place that a message names."""
+    built_in = {entry: BUILT_IN for entry in running if entry.is_built_in}
+    return built_in | dict.fromkeys(_entries_in(cluster_texts), "overrides")
 
 
 def by_new_wwids(values: Iterable[NewValue]) -> dict[str, Hiding]:
     """Return by WWID the maps whose paths get another one. multipathd fails such paths (update_pathvec_from_dm)."""
-    found: dict[str, Hiding] = {}
+    hidden: dict[str, Hiding] = {}
     for value in values:
         attribute = value.after or _UID_ATTRIBUTE
         if value.keyword == "uid_attribute" and attribute != (value.before or _UID_ATTRIBUTE):
             entry = f"uid_attribute {attribute}, which gives paths another WWID,"
-            found |= dict.fromkeys(value.wwids, Hiding(value.keyword, entry, is_sure=value.doubt is None))
-    return found
+            hidden |= dict.fromkeys(value.wwids, Hiding(value.keyword, entry, is_sure=value.doubt is None))
+    return hidden
 
 
 def choice_after(effective: str | None, local: Sequence[tuple[str, str]], after: Iterable[str | None]) -> Choice:
     """Return the blacklist that a LUN meets when it joins the allowlist, which ends its retirement."""
-    places = {entry: BUILT_IN for entry in path_choice.of_output(effective or "") if entry.is_built_in}
-    places |= {entry: "overrides" for text in after if text for entry in path_choice.of_file(text)}
+    places = _places(path_choice.of_output(effective or ""), after)
     return Choice(places | path_choice.places_in(file for file in local if not file[0].endswith(retired.FILE)))
 
 
 def why_no_map(settings: Choice, disks: Sequence[Candidate]) -> str:
     """Return the lines and users that are sure to keep a LUN from getting a map, empty if there are none."""
-    reasons = [
-        [
-            f"{settings.described(obstacle.entry)} hides it"
-            if obstacle.entry
-            else f"a mount or another device uses {listed(obstacle.devices)}"
-            for obstacle in obstacles
-            if obstacle.is_sure and (obstacle.entry or obstacle.devices)
-        ]
-        # without the blacklist, a user still keeps the map away
-        for obstacles in (*settings.obstacles(disks), Choice({}).obstacles(disks)[0])
-    ]
-    return ", and ".join(dict.fromkeys(chain(*reasons))) if all(reasons[:-1]) else ""
+
+    def sure_reasons(obstacles: Iterable[Obstacle]) -> Iterator[str]:
+        for obstacle in obstacles:
+            if obstacle.is_sure and obstacle.entry:
+                yield f"{settings.described(obstacle.entry)} hides it"
+            elif obstacle.is_sure and obstacle.devices:
+                yield f"a mount or another device uses {listed(obstacle.devices)}"
+
+    reasons_by_disk = [[*sure_reasons(obstacles)] for obstacles in settings.obstacles(disks)]
+    if not all(reasons_by_disk):
+        return ""  # one disk is enough for a map
+    users = sure_reasons(Choice({}).obstacles(disks)[0])  # without the blacklist, a user still keeps the map away
+    return ", and ".join(dict.fromkeys(chain(*reasons_by_disk, users)))
 
 
 def _disks(wwid: str, model: Model, paths: Sequence[Paths], *, by_name: bool) -> tuple[Candidate, ...]:
     """Return the paths of a map. Unless they are needed `by_name`, one stands for all that are alike."""
     unknown = Candidate(None, wwid, model.vendor, model.product, is_path=True)
-    return tuple(
-        replace(unknown, device=device, protocol=group.protocol, properties=tuple(sorted(group.properties or ())))
-        for group in paths
-        if wwid in group.devices
-        for device in (group.devices[wwid] if by_name else [None])
-    ) or (unknown,)
+    disks: list[Candidate] = []
+    for group in paths:
+        if wwid in group.devices:
+            alike = replace(unknown, protocol=group.protocol, properties=tuple(sorted(group.properties or ())))
+            disks += [replace(alike, device=device) for device in group.devices[wwid]] if by_name else [alike]
+    return tuple(disks) or (unknown,)
 
 
 @lru_cache(maxsize=4)  # most nodes have the same LUNs
 def _obstacles(
     entries: tuple[Entry, ...], passed: frozenset[Entry], luns: tuple[tuple[Candidate, ...], ...]
 ) -> list[list[tuple[Obstacle, ...]]]:
+    """Return for each path of each LUN what keeps it out of its map."""
     return [*map(Choice(dict.fromkeys(entries, ""), passed=passed).obstacles, luns)]

@@ -145,8 +145,8 @@ class Applier:
 
     def _has(self, wanted: Wanted) -> bool:
         return (
-            _verified(self._files.journal(), wanted)
-            and _same(replace(self._files.on_disk(), names=None), wanted.drop_ins)
+            _is_verified(self._files.journal(), wanted)
+            and _have_same_texts(replace(self._files.on_disk(), names=None), wanted.drop_ins)
             and self._wwids.allow(wanted.wwids)
             and self._naming.complete(wanted, self._ours())
         )
@@ -158,7 +158,7 @@ class Applier:
     async def accepted(self, wanted: Wanted) -> bool:
         """Check whether this node verified it before, so that it needs no canary. Raises DiskTrouble."""
         journal = await asyncio.to_thread(self._files.journal)
-        return journal.applied is not None and _verified(journal, wanted)
+        return journal.applied is not None and _is_verified(journal, wanted)
 
     async def why_wait(self, *, is_rollback: bool = False) -> str | None:
         """Return why multipathd must not reconfigure now, None if it can."""
@@ -194,7 +194,7 @@ class Applier:
             if why := await self._postpone_rollback():
                 raise Refused(f"a rollback waits: {why}")
             failure = Failed("an apply was interrupted", gone=attempt.daemon_ran and not await self._watch.alive())
-            return await self._undo(failure, ran=attempt.daemon_ran)
+            return await self._undo(failure, daemon_ran=attempt.daemon_ran)
 
     async def remove_leftovers(self, wanted: Wanted) -> None:
         """Remove maps that were in use when their LUNs left the allowlist, unless those are allowed again."""
@@ -210,6 +210,7 @@ class Applier:
             log.warning("maps-stay reason=%s next=trying-again", error)
 
     def _forget_names(self, gone: frozenset[str]) -> None:
+        """Remove the pinned names of LUNs whose maps are gone, so that other LUNs can get them."""
         state = self._files.journal().applied
         if state is None or not gone:
             return
@@ -228,36 +229,45 @@ class Applier:
             return Outcome(await self._digest_if_known(), f"not applied: {error}")
 
     async def _apply(self, wanted: Wanted) -> Outcome:
+        """Refuse what would harm the node, write the files, and have multipathd read them. Needs the lock."""
         if await self.has(wanted):
             return Outcome(wanted.digest)
         try:
-            before = await self._before(wanted)
+            before = await self._read_node(wanted)
             named = await asyncio.to_thread(lambda: self._naming.named(wanted, self._ours(), before.version))
         except NotInstalled as error:
             return Outcome(None, f"not applied: {error}")
         except CannotTell as error:
             return Outcome(await self.digest(), f"not applied, nothing was changed: {error}")
-        unfit = await asyncio.to_thread(naming.why_not_reconfigure, self._files, wanted.drop_ins, before.version)
-        maps, leaving = (verdict.map for verdict in before.verdicts.values()), before.owned - wanted.wwids
-        why = unfit or map_changes.why_wait(await asyncio.to_thread(stranded_maps.among, maps, self._sysfs, leaving))
-        if why is None or before.pid is None:
-            why = before.queueing_risk
-        if why:  # the configuration is not the cause, so other nodes go on
-            return Outcome(await self.digest(), f"not applied, nothing was changed: {why}", waits=why != unfit)
-        wanted, before = named.wanted, replace(before, names=named.maps)
+        # the configuration causes neither of the next two, so other nodes go on
+        fatal = await asyncio.to_thread(naming.why_not_reconfigure, self._files, wanted.drop_ins, before.version)
+        if fatal and before.pid is not None:
+            return Outcome(await self.digest(), f"not applied, nothing was changed: {fatal}")
+        if risk := await self._risk_to_queued_io(wanted, before):
+            return Outcome(await self.digest(), f"not applied, nothing was changed: {risk}", waits=True)
+        wanted = named.wanted
+        before = replace(before, names=named.maps)
         attempt = Attempt(wanted.digest, daemon_ran=before.pid is not None)
         try:
             await asyncio.to_thread(self._write, wanted, before, attempt)
         except DiskTrouble as error:
-            done = await self._undo(Failed(f"cannot write the files: {error}"), ran=False)
+            done = await self._undo(Failed(f"cannot write the files: {error}"), daemon_ran=False)
             return Outcome(await self._digest_if_known(), done)
         if before.pid is None:
-            return await asyncio.to_thread(self._let_wait, wanted)
-        return await self._verify(wanted, before, before.pid)
+            return await asyncio.to_thread(self._leave_to_next_start, wanted)
+        return await self._activate(wanted, before, before.pid)
 
-    async def _before(self, wanted: Wanted) -> Before:
+    async def _risk_to_queued_io(self, wanted: Wanted, before: Before) -> str | None:
+        """Return why the change must wait: a reconfigure fails the I/O of stranded maps, or the new settings can."""
+        maps = (verdict.map for verdict in before.verdicts.values())
+        stranded = await asyncio.to_thread(stranded_maps.among, maps, self._sysfs, before.owned - wanted.wwids)
+        return map_changes.why_wait(stranded) or before.queueing_risk
+
+    async def _read_node(self, wanted: Wanted) -> Before:
+        """Return the node as it is before the change. Raises NotInstalled, CannotTell."""
         owned = await asyncio.to_thread(self._wwids.owned)
-        new, leaving = wanted.drop_ins, owned - wanted.wwids
+        new = wanted.drop_ins
+        leaving = owned - wanted.wwids
         try:
             async with self._watch.looking():
                 pid, maps = await self._watch.pid(), await self._multipathd.maps()
@@ -271,15 +281,16 @@ class Applier:
         return Before(pid, map_changes.verdicts(maps), owned, version=version, queueing_risk=risk)
 
     def _write(self, wanted: Wanted, before: Before, attempt: Attempt) -> None:
+        """Write the drop-ins and the allowlist, after the journal has what a rollback needs."""
         waiting = self._files.journal().waiting and before.pid is None
-        if waiting and _same(self._files.on_disk(), wanted.drop_ins) and self._wwids.allow(wanted.wwids):
-            return
+        if waiting and _have_same_texts(self._files.on_disk(), wanted.drop_ins) and self._wwids.allow(wanted.wwids):
+            return  # these files already wait for the start of multipathd
         self._files.begin(attempt, before.owned, version=before.version)
         self._files.write(wanted.drop_ins.baseline, wanted.drop_ins.overrides, wanted.drop_ins.names)
         self._wwids.leave(((self._wwids.leaving() - self._wwids.listed()) | before.owned) - wanted.wwids)
         self._wwids.sync(wanted.wwids)
 
-    def _let_wait(self, wanted: Wanted) -> Outcome:
+    def _leave_to_next_start(self, wanted: Wanted) -> Outcome:
         """Leave the files to the next start of multipathd, and keep the previous ones for a rollback."""
         if wanted.digest is None:
             self._commit(wanted, None)
@@ -287,37 +298,39 @@ class Applier:
         self._files.note_attempt(Attempt(wanted.digest, waits=NOT_RUNNING))
         return Outcome(wanted.digest, NOT_RUNNING)
 
-    async def _verify(self, wanted: Wanted, before: Before, pid: int) -> Outcome:
+    async def _activate(self, wanted: Wanted, before: Before, pid: int) -> Outcome:
+        """Have multipathd read the written files. Commit them if it and the maps stay healthy, or else roll back."""
         may_go = await asyncio.to_thread(self._wwids.leaving)
         try:
             async with self._watch.trying():
                 stay = await self._watch.take_effect(
                     pid, before.verdicts, may_go, names=before.names, drop_ins=wanted.drop_ins
                 )
-                remark = await self._remark(wanted)
+                remark = await self._check_values(wanted)
         except Failed as failure:
-            error = await self._undo(failure, ran=True, before=before.verdicts)
+            error = await self._undo(failure, daemon_ran=True, before=before.verdicts)
             return Outcome(await self._digest_if_known(), error, stops=True, of_maps=failure.of_maps)
         await asyncio.to_thread(self._wwids.leave, stay)
         await asyncio.to_thread(self._commit, wanted, remark)
         await asyncio.to_thread(self._forget_names, may_go - stay)
         return Outcome(wanted.digest, remark, stops=remark is not None)
 
-    async def _remark(self, wanted: Wanted) -> str | None:
+    async def _check_values(self, wanted: Wanted) -> str | None:
         """Return the values that another file on this node overrides. Raises Failed if multipathd rejected one."""
         missing = await self._watch.not_applied(wanted.drop_ins)
         if not missing:
             return None
         _, later = await asyncio.to_thread(self._files.others)
         # later files can add to a list, but not remove an entry
-        if refused := [str(each) for each in missing if each.listed or not later]:
+        if refused := [str(value) for value in missing if value.listed or not later]:
             raise Failed(f"multipathd rejected a value: {some(refused)}; see `journalctl -u multipathd`")
         return (
-            f"applied, but multipathd uses other values: {some([str(each) for each in missing])}; "
+            f"applied, but multipathd uses other values: {some([*map(str, missing)])}; "
             f"it reads {some([str(path) for path in later])} after pathfleet's files, see `pathfleet config diff`"
         )
 
     def _commit(self, wanted: Wanted, remark: str | None) -> None:
+        """Record a configuration as applied, or drop the records if pathfleet has no file left on the node."""
         drop_ins = wanted.drop_ins
         if wanted.digest is None and drop_ins.names is None:
             self._wwids.forget()
@@ -326,17 +339,18 @@ class Applier:
         owned = tuple(sorted(self._wwids.owned()))
         self._files.commit(State(wanted.digest, drop_ins.baseline, drop_ins.overrides, owned, remark, drop_ins.names))
 
-    async def _undo(self, failure: Failed, *, ran: bool, before: Mapping[str, Verdict] | None = None) -> str:
+    async def _undo(self, failure: Failed, *, daemon_ran: bool, before: Mapping[str, Verdict] | None = None) -> str:
         """Restore the previous files; return the failure and the result of the rollback in one sentence."""
         try:
-            if ran and not (failure.gone or failure.hung) and (why := await self._postpone_rollback()):
+            can_wait = daemon_ran and not (failure.gone or failure.hung)  # a crashed or hung one needs its rollback
+            if can_wait and (why := await self._postpone_rollback()):
                 return f"{failure}; restored the previous files, which multipathd reads later: {why}"
             gone = await asyncio.to_thread(self._restore)
         except DiskTrouble as error:
             return f"{failure}; cannot restore the previous files, trying again: {error}"
         log.warning("apply-undone reason=%s", failure)
         done = f"{failure}; rolled back"
-        if ran:
+        if daemon_ran:
             done += await self._come_back(failure, before or {}, gone)
         await asyncio.to_thread(self._files.give_up)
         return done
@@ -351,11 +365,14 @@ class Applier:
         return why
 
     def _note_undone(self) -> None:
-        attempt, tried = self._files.journal().attempt, self._files.on_disk()
+        """Keep the settings that failed in the journal. They show later which maps a rollback can repair."""
+        attempt = self._files.journal().attempt
+        tried = self._files.on_disk()
         if attempt and attempt.undone is None:
             self._files.note_attempt(replace(attempt, undone=f"{tried.baseline or ''}\n{tried.overrides or ''}"))
 
     async def _come_back(self, failure: Failed, before: Mapping[str, Verdict], gone: frozenset[str]) -> str:
+        """Have multipathd use the restored files. Return a clause about what is still wrong, or an empty text."""
         try:
             losses = await self._watch.come_back(self._unit, failure, before, gone)
         except (Failed, StoreError) as error:
@@ -380,10 +397,11 @@ class Applier:
         return None
 
 
-def _verified(journal: Journal, wanted: Wanted) -> bool:
+def _is_verified(journal: Journal, wanted: Wanted) -> bool:
+    """Return whether the node has applied this configuration without a remark, and has begun no other since."""
     state = journal.applied or State(None)
     return journal.attempt is None and (state.digest, state.remark) == (wanted.digest, None)
 
 
-def _same(one: DropIns, other: DropIns) -> bool:
+def _have_same_texts(one: DropIns, other: DropIns) -> bool:
     return (one.baseline, one.overrides, one.names) == (other.baseline, other.overrides, other.names)

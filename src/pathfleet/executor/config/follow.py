@@ -139,7 +139,8 @@ class Follower:
     async def _listen(self, is_large: bool) -> None:
         async for change in extras(self._store).file_changes() if is_large else self._store.changes():
             files = _FILES | _DECISIONS if self._is_holding else _FILES
-            if change == Change() or change.files & files or ((self._waiting or self._is_removed) and change.nodes):
+            needs_other_nodes = self._waiting or self._is_removed
+            if change == Change() or change.files & files or (needs_other_nodes and change.nodes):
                 self._wake.set()
 
     async def _cycles(self) -> None:
@@ -362,7 +363,7 @@ class Follower:
         cluster = await rollout_state.look(self._store)
         if await self._wanted(cluster) != plan:
             return None
-        decision = self._turn(plan, cluster, first=True)
+        decision = self._turn(plan, cluster, has_lock=True)
         if isinstance(decision, Stopped):
             return await self._unchanged(decision.reason)
         if not isinstance(decision, Go):
@@ -391,10 +392,10 @@ class Follower:
     def _is_canary(self, plan: Wanted, cluster: Cluster) -> bool:
         return cluster.roll is not None and (cluster.roll.digest, cluster.roll.first) == (plan.digest, self._node)
 
-    def _turn(self, plan: Wanted, cluster: Cluster, *, first: bool = False) -> Turn:
+    def _turn(self, plan: Wanted, cluster: Cluster, *, has_lock: bool = False) -> Turn:
         if self._failure is not None and self._failure[0] == plan.digest:
             return Stopped(self._failure[1])
-        return turn(plan.digest, self._node, cluster.roll, cluster.applied(time.time()), first=first)
+        return turn(plan.digest, self._node, cluster.roll, cluster.applied(time.time()), has_lock=has_lock)
 
     def _failed_here(self, plan: Wanted, cluster: Cluster) -> bool:
         noted = cluster.roll is not None and cluster.roll.digest == plan.digest and self._node in cluster.roll.failed

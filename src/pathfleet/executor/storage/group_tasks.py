@@ -136,27 +136,26 @@ class GroupWork:
         """Return the volume to overwrite, active and with its current size."""
         lvm = await self._maps.lvm()
         volume = await lvm.volume(task.vgname, task.name)
-        if task.offset == 0 and volume.active:
+        if task.offset == 0 and volume.active:  # it may have a user, or an old size
             await self.free_volume(lvm, task.vgname, task.name)
             volume = await lvm.volume(task.vgname, task.name)
         return volume if volume.active else await lvm.activate(task.vgname, task.name)
 
     async def zero(self, vgname: str, volume: LogicalVolume, offset: int, rate: int | None = None) -> Zeroed:
         """Overwrite a volume with zeros for some seconds. Those that the node must send keep to `rate` per second."""
-        done = await waited(
-            f"group {vgname}",
-            lambda: self._zeros(volume, offset, rate),
-            seconds=_ZEROED_SECONDS,
-        )
-        return Zeroed(done, volume.size)
+        end = await waited(f"group {vgname}", lambda: self._write_zeros(volume, offset, rate), seconds=_ZEROED_SECONDS)
+        return Zeroed(end, volume.size)
 
-    def _zeros(self, volume: LogicalVolume, offset: int, rate: int | None) -> int:
+    def _write_zeros(self, volume: LogicalVolume, offset: int, rate: int | None) -> int:
+        """Write zeros from `offset` until the volume or the time ends, and return the next offset. Raises Refused."""
         path = self._maps.node(volume.path)
         size = volume.size
-        began, first = time.monotonic(), offset
+        first_offset = offset
+        began = time.monotonic()
         end = began + _ZERO_SECONDS
         # `saferemove` must overwrite data, which the array could keep after an unmap
         may_unmap = volumes.is_temporary(volume.name)
+        # the limit is only for zeros that the node must send
         rate = max(rate, _BLOCK) if rate and not self._maps.writes_zeros(path) else None
         piece = min(_PACED_BYTES, rate // _BLOCK * _BLOCK) if rate else _ZERO_BYTES
         try:
@@ -170,7 +169,7 @@ class GroupWork:
                         self._zero(file, offset, length)
                     offset += length
                     if rate:
-                        time.sleep(max(0, began + (offset - first) / rate - time.monotonic()))
+                        time.sleep(max(0, began + (offset - first_offset) / rate - time.monotonic()))
                 os.fsync(file)
             finally:
                 os.close(file)

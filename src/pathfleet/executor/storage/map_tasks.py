@@ -65,6 +65,10 @@ def _in_use(holders: tuple[Holder, ...]) -> tuple[Holder, ...]:
     return tuple(holder for holder in holders if holder.kind != "partition")
 
 
+def _usable_paths(map_: Map) -> list[str]:
+    return [path.dev for group in map_.path_groups for path in group.paths if usable(path)]
+
+
 class MapWork:
     """Runs tasks on maps. A task that raises PathfleetError lost no data."""
 
@@ -91,25 +95,24 @@ class MapWork:
         return self._avoiding(queueing | await self._stalled(luns, queueing), luns)
 
     def _avoiding(self, wwids: Collection[str], luns: list[Map]) -> LVM:
+        """Return an LVM that reads the maps and namespaces among `luns`, except those in `wwids`."""
         return self._lvm.avoiding(wwids, (lun.uuid for lun in luns if isinstance(lun, Namespace)))
 
     async def _queueing(self, luns: list[Map], only: str | None = None) -> set[str]:
         """Return the LUNs without a path that is ready now, also those that multipathd does not list."""
         verdicts = [judge(lun, Facts()) for lun in luns if only in (None, lun.uuid)]
         kernel = await asyncio.to_thread(self._lun.mapped)
+        # try the paths that multipathd calls usable, and all paths of a map that only the kernel has
         paths = {wwid: [*(map_.slaves or ())] for wwid, map_ in kernel.items() if only in (None, wwid)}
-        for map_ in (verdict.map for verdict in verdicts if verdict.map.uuid in paths):
-            paths[map_.uuid] = [path.dev for group in map_.path_groups for path in group.paths if usable(path)]
-        dead = {verdict.map.uuid for verdict in verdicts if not verdict.active}
-        return dead.union(await may_queue(paths, self._lun.completes_io))
+        paths |= {verdict.map.uuid: _usable_paths(verdict.map) for verdict in verdicts if verdict.map.uuid in paths}
+        failed = {verdict.map.uuid for verdict in verdicts if not verdict.active}
+        return failed.union(await may_queue(paths, self._lun.completes_io))
 
     async def _stalled(self, luns: list[Map], queueing: Collection[str] = (), only: str | None = None) -> set[str]:
         """Return the LUNs whose I/O stands still. It does not wait for those that are known to be `queueing`."""
         kernel = await asyncio.to_thread(self._lun.mapped)
         devices = {wwid: (map_.dm, *(map_.slaves or ())) for wwid, map_ in kernel.items()}
-        for lun in luns:
-            paths = (path.dev for group in lun.path_groups for path in group.paths if usable(path))
-            devices[lun.uuid] = (lun.sysfs, *paths)
+        devices |= {lun.uuid: (lun.sysfs, *_usable_paths(lun)) for lun in luns}
         watched = {wwid: names for wwid, names in devices.items() if wwid not in queueing and only in (None, wwid)}
         return set(await stalled_luns(self._lun.sysfs, watched))
 
@@ -123,6 +126,7 @@ class MapWork:
             raise Refused(_STALLED.format(wwid))
 
     async def _rejects(self, luns: list[Map], wwid: str) -> bool:
+        """Return whether a path is ready but rejects the I/O of its map, for the reason in `REJECTS`."""
         groups = (group for lun in luns if lun.uuid == wwid for group in lun.path_groups)
         ready = [path.dev for group in groups for path in group.paths if path.chk_st == "ready"]
         with contextlib.suppress(CannotTell):
@@ -133,9 +137,8 @@ class MapWork:
         """Raise Refused if a path of these LUNs may lead to another LUN, which a write to the map would destroy."""
         maps = [judge(lun, Facts()).map for lun in await self._luns() if lun.uuid in wwids]
         for map_ in maps:
-            wwid = map_.uuid
-            for path in (path for group in map_.path_groups for path in group.paths if usable(path)):
-                await waited(f"LUN {wwid}", partial(self._refuse_stray, path.dev, wwid), seconds=_ASK_SECONDS)
+            for device in _usable_paths(map_):
+                await waited(f"LUN {map_.uuid}", partial(self._refuse_stray, device, map_.uuid), seconds=_ASK_SECONDS)
 
     def _refuse_stray(self, device: str, wwid: str) -> None:
         answer = self._lun.leads_to(device, wwid)
@@ -157,8 +160,8 @@ class MapWork:
             if unchecked or not namespaces:
                 raise
             maps = ()
-        mapped = {each.uuid for each in maps}
-        return [*maps, *(each for wwid, each in namespaces.items() if wwid not in mapped)]
+        mapped = {lun.uuid for lun in maps}
+        return [*maps, *(lun for wwid, lun in namespaces.items() if wwid not in mapped)]
 
     def node(self, device: str) -> Path:
         """Return the device node of `dm-N`, or an absolute path unchanged."""
@@ -173,7 +176,7 @@ class MapWork:
         return MapUse(found.device, found.size, found.paths, None, await self.holders(found.device), links)
 
     async def use(self, wwid: str) -> MapUse:
-        """Return what `openers` does, with the LUN's volume groups, or else with the disks that are stale."""
+        """Return what `openers` does, with the volume groups of a usable map, or else with the stale disks."""
         use = await self.openers(wwid)
         if use.device is None:
             return replace(use, stale=await self._stale(wwid, use.paths, self._lun.is_stale))
@@ -183,12 +186,17 @@ class MapWork:
             return replace(use, usable=0, stale=stale, rejects=await self._rejects(luns, wwid))
         if wwid in (stalled := await self._stalled(luns, queueing)):
             raise CannotTell(_STALLED.format(wwid))
-        # the same answer of the paths: a LUN that LVM ignores would seem to have no group
-        lvm, holders, activated = self._avoiding(queueing | stalled, luns), [*use.holders], []
-        for group, count in (await lvm.groups_on(wwid)).items():
-            kind, name = ("group", f"{group} ({words.count(count, 'volume')})") if count else ("empty-group", group)
-            holders.append(Holder(kind, name, use.device))
-            activated += [group] if count and not use.users and await lvm.autoactivates(group) else []
+        # `self.lvm()` would check the paths again. If it then ignored this LUN, that would seem to have no group.
+        lvm = self._avoiding(queueing | stalled, luns)
+        holders = [*use.holders]
+        activated = []
+        for group, volume_count in (await lvm.groups_on(wwid)).items():
+            if not volume_count:
+                holders.append(Holder("empty-group", group, use.device))
+                continue
+            holders.append(Holder("group", f"{group} ({words.count(volume_count, 'volume')})", use.device))
+            if not use.users and await lvm.autoactivates(group):
+                activated.append(group)
         active = next((judge(lun, Facts()).active for lun in luns if lun.uuid == wwid), None)
         return replace(use, usable=active, holders=tuple(holders), autoactivated=tuple(activated))
 
@@ -206,6 +214,7 @@ class MapWork:
         return tuple(path.device for path, answer in zip(paths, answers, strict=True) if answer)
 
     def _use_of_paths(self, wwid: str) -> MapUse:
+        """Return the disks of a LUN that has no map, and what holds them."""
         paths = self._lun.paths_of(wwid)
         holders = self._lun.holding(*(path.device for path in paths)) if paths else ()
         return MapUse(None, paths=paths, holders=holders, links=self._lun.links(path.device for path in paths))
@@ -225,7 +234,7 @@ class MapWork:
         users = await asyncio.to_thread(self._lun.users, device)
         if _in_use(users):
             return users
-        parts = await asyncio.to_thread(self._lun.partitions, device) if users else ()
+        parts = await asyncio.to_thread(self._lun.partitions, device) if users else ()  # only partitions hold it
         counts = {name: await self._open_count(name) for name in (device, *parts)}
         return (*users, *await asyncio.to_thread(self._hidden_users, device, parts, counts))
 
@@ -255,7 +264,7 @@ class MapWork:
                 users = without_map(holders)
                 if not users and wwid in namespaces:
                     users = self._lun.kernel_users(devices[0])
-            elif not (users := _in_use(holders)):
+            elif not (users := _in_use(holders)):  # without a visible user, the open counts decide
                 parts = self._lun.partitions(maps[wwid]) if holders else ()
                 users = self._hidden_users(maps[wwid], parts, counts)
             if users:
@@ -318,10 +327,10 @@ class MapWork:
 
         def is_open(device: str) -> bool:
             parts = self._lun.partitions(device) if counts.get(device) else ()  # each holds its map once
-            return counts.get(device, 0) > len(parts) or any(counts.get(each) for each in parts)
+            return counts.get(device, 0) > len(parts) or any(map(counts.get, parts))
 
         def find() -> Opened:
-            return Opened(tuple(wwid for wwid, each in self._lun.mapped().items() if is_open(each.dm)))
+            return Opened(tuple(wwid for wwid, map_ in self._lun.mapped().items() if is_open(map_.dm)))
 
         return await asyncio.to_thread(find)
 
@@ -338,8 +347,7 @@ class MapWork:
 
     async def verdict(self, wwid: str) -> Verdict | None:
         """Return the health of a map, None if multipathd has none. Raises NotRunning, CannotTell."""
-        found = next((found for found in await self._luns() if found.uuid == wwid), None)
-        return judge(found, Facts()) if found else None
+        return next((judge(lun, Facts()) for lun in await self._luns() if lun.uuid == wwid), None)
 
     async def found(self, wwid: str) -> FoundMap:
         """Return a LUN's map. Raises NotFound."""
@@ -367,17 +375,19 @@ class MapWork:
         remarks = await asyncio.gather(*map(scan, adapters))
         if controllers:
             await asyncio.sleep(_NVME_SCAN_SECONDS)
-        return Discovered(names, await asyncio.to_thread(self._seen, before), tuple(filter(None, remarks)))
+        return Discovered(names, await asyncio.to_thread(self._luns_after_scan, before), tuple(filter(None, remarks)))
 
-    def _seen(self, before: Mapping[str, Collection[str]]) -> tuple[SeenLun, ...]:
-        native = {wwid: len(each.paths) for wwid, each in self._lun.namespaces().items()}
-        maps = {*self._lun.mapped(), *native}
+    def _luns_after_scan(self, before: Mapping[str, Collection[str]]) -> tuple[SeenLun, ...]:
+        """Return the LUNs that the node sees now. What is not among the disks from `before` the scan is new."""
+        native_paths = {wwid: len(namespace.paths) for wwid, namespace in self._lun.namespaces().items()}
+        maps = {*self._lun.mapped(), *native_paths}
         luns = []
         for wwid, names in self._lun.disks().items():
-            path, paths = self._lun.path(names[0]), native.get(wwid, len(names))
-            model = self._lun.model(path.device)
-            lun = SeenLun(wwid, path.size, paths, wwid in maps, wwid not in before, hctl=path.hctl, model=model)
-            luns.append(replace(lun, new_paths=len(set(names).difference(before.get(wwid, names)))))
+            path = self._lun.path(names[0])
+            count = native_paths.get(wwid, len(names))
+            lun = SeenLun(wwid, path.size, count, has_map=wwid in maps, new=wwid not in before, hctl=path.hctl)
+            new_paths = 0 if lun.new else len(set(names).difference(before[wwid]))
+            luns.append(replace(lun, model=self._lun.model(path.device), new_paths=new_paths))
         return tuple(luns)
 
     async def rescan(self, wwid: str) -> Paths:
@@ -390,7 +400,7 @@ class MapWork:
         async with deadline(
             _RESCAN_SECONDS, CannotTell(f"{late}; see `pathfleet maps` for paths that do not respond")
         ):
-            remarks = await self._rescanned(wwid, names)
+            remarks = await self._rescan_paths(wwid, names)
         if found.native:
             await asyncio.sleep(_NVME_SCAN_SECONDS)
             verdict = await self.verdict(wwid)
@@ -398,7 +408,8 @@ class MapWork:
                 remarks += ("some paths are not usable; see `pathfleet maps`",)
         return Paths(await asyncio.to_thread(lambda: tuple(map(self._lun.path, names))), remarks)
 
-    async def _rescanned(self, wwid: str, names: list[str]) -> tuple[str, ...]:
+    async def _rescan_paths(self, wwid: str, names: list[str]) -> tuple[str, ...]:
+        """Rescan the paths, some at a time. Return a remark for each one that failed."""
         at_once = asyncio.Semaphore(_AT_ONCE)
 
         async def rescan(name: str) -> str | None:
@@ -428,7 +439,9 @@ class MapWork:
             # for this, the kernel turns queueing off (dm-mpath.c, multipath_presuspend), so waiting I/O would fail
             await self.refuse_queueing(wwid)
             await self._command(f"resize map {named(found.name)}", f"cannot grow the map of LUN {wwid}")
-            await self._until(lambda: self._size_of(wwid) == wanted, f"the map of LUN {wwid} did not grow to {wanted}")
+            await self._wait_until(
+                lambda: self._size_of(wwid) == wanted, f"the map of LUN {wwid} did not grow to {wanted}"
+            )
         return Sizes(found.size, wanted)
 
     def _size_of(self, wwid: str) -> int | None:
@@ -458,12 +471,13 @@ class MapWork:
         use = await self.openers(wwid)
         if use.users:
             raise Busy(f"LUN {wwid} is in use by {listed(use.users)}; stop that first")
-        self._remember(wwid, found.paths)
+        self._remember_flushed(wwid, found.paths)
         await self._command(f"del map {named(found.name)}", f"cannot remove the map of LUN {wwid}")
-        await self._until(lambda: self._lun.find(wwid) is None, f"the map of LUN {wwid} still exists")
+        await self._wait_until(lambda: self._lun.find(wwid) is None, f"the map of LUN {wwid} still exists")
         return Paths(found.paths)
 
-    def _remember(self, wwid: str, paths: tuple[PathSeen, ...]) -> None:
+    def _remember_flushed(self, wwid: str, paths: tuple[PathSeen, ...]) -> None:
+        """Keep the paths of a flushed map, so that `delete_paths` can delete those whose WWID is unreadable."""
         self._flushed.pop(wwid, None)
         self._flushed[wwid] = frozenset((path.device, path.hctl) for path in paths)
         if len(self._flushed) > _FLUSHED:
@@ -500,10 +514,12 @@ class MapWork:
             if time.monotonic() >= end:
                 break
             await asyncio.sleep(_AGAIN_SECONDS)
-        lack = (
-            "map" if not found else "usable path" if not (verdict and verdict.active) else
-            volumes.map_path(wwid, native=found.native)
-        )  # fmt: skip
+        if not found:
+            lack = "map"
+        elif not (verdict and verdict.active):
+            lack = "usable path"
+        else:
+            lack = volumes.map_path(wwid, native=found.native)
         raise CannotTell(
             f"LUN {wwid} has no {lack} on this node after {seconds:g} s; check that it is allowed (`pathfleet config"
             " lun list`), and that the array maps it to this node"
@@ -517,11 +533,11 @@ class MapWork:
         if reply not in ("ok", ""):
             raise Refused(f"{failure}: multipathd replied {reply[:200]!r} to `{command}`; see its log")
 
-    async def _until(self, holds: Callable[[], bool], otherwise: str) -> None:
+    async def _wait_until(self, is_done: Callable[[], bool], failure: str) -> None:
         end = time.monotonic() + self._settle_seconds
-        while not await asyncio.to_thread(holds):
+        while not await asyncio.to_thread(is_done):
             if time.monotonic() >= end:
-                raise CannotTell(f"{otherwise} {self._settle_seconds:g} s after multipathd replied ok")
+                raise CannotTell(f"{failure} {self._settle_seconds:g} s after multipathd replied ok")
             await asyncio.sleep(_AGAIN_SECONDS)
 
 

@@ -33,7 +33,7 @@ class Retirements:
         self._wwids = wwids
 
     async def luns(self) -> frozenset[str]:
-        """Return their WWIDs."""
+        """Return the WWIDs of the retired LUNs."""
         return await asyncio.to_thread(self._files.retired)
 
     async def add(self, wwid: str, *, forget: bool) -> tuple[str, ...]:
@@ -52,7 +52,7 @@ class Retirements:
             return ()
         except CannotTell as error:
             return (f"cannot check whether multipathd has read {retired.FILE}: {error}",)
-        if any(each.sure for each in blacklist.hidden(tree, [wwid])):
+        if any(hit.sure for hit in blacklist.hidden(tree, [wwid])):
             return ()
         return ("the LUN can get a map again while `blacklist_exceptions` has it; remove it there",)
 
@@ -66,7 +66,8 @@ class Retirements:
     async def _reconfigure(self) -> str | None:
         """Make multipathd read its files. Return why it does not."""
         try:
-            version, files = await self._multipathd.version(), self._files
+            version = await self._multipathd.version()
+            files = self._files
             why = await asyncio.to_thread(lambda: why_not_reconfigure(files, files.on_disk(), version))
             why = why or await queued_io.why_not_reread(self._multipathd, files, self._sysfs)
             if why is None:

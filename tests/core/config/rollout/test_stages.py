@@ -28,7 +28,7 @@ OLD = {"b": Applied(1, "old")}
 @pytest.mark.parametrize("applied", [{}, OLD, TROUBLED, {"a": Applied(1, "new")}])
 def test_rollout_needs_a_canary_node(applied: dict[str, Applied]) -> None:
     assert turn("new", "a", None, applied) == Wait()
-    assert turn("new", "a", None, applied, first=True) == Go()
+    assert turn("new", "a", None, applied, has_lock=True) == Go()
 
 
 def test_other_nodes_follow_a_successful_node() -> None:
@@ -38,7 +38,7 @@ def test_other_nodes_follow_a_successful_node() -> None:
 
 def test_failure_stops_all_nodes() -> None:
     for first in (False, True):
-        decision = turn("new", "a", Roll("new", failed={"b": "multipathd ended"}), WELL, first=first)
+        decision = turn("new", "a", Roll("new", failed={"b": "multipathd ended"}), WELL, has_lock=first)
         assert isinstance(decision, Stopped)
         assert decision.reason.startswith("not applied, because node b failed")
         assert "--retry" in decision.reason
@@ -46,10 +46,10 @@ def test_failure_stops_all_nodes() -> None:
 
 def test_no_other_canary_node_while_the_first_has_not_reported() -> None:
     known = begun(Roll("new"), "new", "b")
-    assert turn("new", "a", known, TROUBLED, first=True) == Wait()
-    assert turn("new", "b", known, {}, first=True) == Go()
+    assert turn("new", "a", known, TROUBLED, has_lock=True) == Wait()
+    assert turn("new", "b", known, {}, has_lock=True) == Go()
     assert turn("new", "a", known, WELL) == Go()
-    assert turn("newer", "a", known, {}, first=True) == Go()
+    assert turn("newer", "a", known, {}, has_lock=True) == Go()
 
 
 def test_failed_node_repeats_its_error() -> None:
@@ -70,10 +70,10 @@ def test_only_the_canary_node_proves_a_removal() -> None:
     nothing = {"b": Applied(1, None)}
     assert turn(None, "a", Roll(None, first="b"), nothing) == Go()
     assert turn(None, "a", Roll(None, first="b"), {"b": Applied(1, None, "not installed")}) == Wait()
-    assert turn(None, "a", Roll(None, first="c"), nothing, first=True) == Wait()
+    assert turn(None, "a", Roll(None, first="c"), nothing, has_lock=True) == Wait()
     for known in (None, Roll(None), Roll("old", first="b")):
         assert turn(None, "a", known, nothing) == Wait()
-        assert turn(None, "a", known, nothing, first=True) == Go()
+        assert turn(None, "a", known, nothing, has_lock=True) == Go()
 
 
 def test_only_the_canary_node_can_give_up_its_role() -> None:

@@ -81,13 +81,19 @@ def content(
     waits: bool = False,
     held: bool = False,
 ) -> Content:
-    """Return the value without its time."""
-    said: Content = {"digest": digest or None, "error": _cut(error)}
-    said |= {"waits": True} if waits else {}
-    said |= {"held": True} if held else {}
-    said |= {"left-out": _cut("; ".join(left_out))} if left_out else {}
-    said |= {"leftovers": msgspec.to_builtins(leftovers[:_LEFTOVERS_LIMIT])} if leftovers else {}
-    return said | ({"kept": msgspec.to_builtins(kept[:KEPT_LIMIT])} if kept else {})
+    """Return the node's value without its time, and without the optional fields that are empty."""
+    value: Content = {"digest": digest or None, "error": _cut(error)}
+    if waits:
+        value["waits"] = True
+    if held:
+        value["held"] = True
+    if left_out:
+        value["left-out"] = _cut("; ".join(left_out))
+    if leftovers:
+        value["leftovers"] = msgspec.to_builtins(leftovers[:_LEFTOVERS_LIMIT])
+    if kept:
+        value["kept"] = msgspec.to_builtins(kept[:KEPT_LIMIT])
+    return value
 
 
 def _cut(text: str | None) -> str | None:

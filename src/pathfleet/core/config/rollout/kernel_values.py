@@ -43,7 +43,7 @@ class Trace(Struct, frozen=True, rename="kebab", omit_defaults=True):
 
 def traced(last: Trace | None, reading: Reading, *, has_applied: bool, has_proxmox_applied: bool = False) -> Trace:
     """Return the trace after a reading. A value that comes without a setting or a change is the admin's own."""
-    if last is None:
+    if last is None:  # if a setting already applies, the original value is unknown
         return Trace(reading.value, None if reading.is_set else reading.value)
     if reading.value == last.value:
         return last
@@ -58,7 +58,7 @@ def traced(last: Trace | None, reading: Reading, *, has_applied: bool, has_proxm
 def is_left(reading: Reading, trace: Trace) -> bool:
     """Return whether a value is from a setting that is gone."""
     if reading.is_set or (reading.keyword, reading.value) == (QUEUEING, "fail"):
-        return False
+        return False  # the value is wanted, or is what no setting gives
     original = trace.original or reading.default
     if original is None:  # the kernel or iscsid can have chosen the other values too
         return reading.keyword == "max_sectors_kb"
@@ -71,6 +71,7 @@ def in_kernel(readings: Iterable[Reading], traces: Mapping[str, Trace], pathless
     for reading in readings:
         trace = traces[reading.key]
         if is_left(reading, trace):
+            # the remedy can fail queued I/O: for queueing only that of this map, otherwise that of any
             waits = reading.name in pathless if reading.keyword == QUEUEING else bool(pathless)
             original = trace.original or reading.default
             alike.setdefault((reading.keyword, reading.value, original, waits), []).append(reading.name)

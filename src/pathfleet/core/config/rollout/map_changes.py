@@ -37,14 +37,15 @@ def worse(
 
 def renamed(names: Mapping[str, str], after: Mapping[str, Verdict]) -> tuple[str, ...]:
     """Return a phrase for each map that does not have its name in `names` anymore."""
-    found = ((name, after[wwid].map) for wwid, name in names.items() if wwid in after)
-    return tuple(f"map {name} is now called {map_.name}" for name, map_ in found if map_.name != name)
+    pairs = ((name, after[wwid].map.name) for wwid, name in names.items() if wwid in after)
+    return tuple(f"map {old} is now called {new}" for old, new in pairs if new != old)
 
 
 def still_queueing(maps: Iterable[Map]) -> str | None:
     """Return a remark about the maps that queue I/O although no setting asks for it, None without any."""
     # multipathd also shows `-` for a map that it does not manage, but then no paths
-    unset = (map_ for map_ in maps if map_.queueing == "-" and any(group.paths for group in map_.path_groups))
+    managed = (map_ for map_ in maps if any(group.paths for group in map_.path_groups))
+    unset = (map_ for map_ in managed if map_.queueing == "-")
     if names := sorted(map_.name for map_ in unset if "queue_if_no_path" in map_.features):
         return f"no_path_retry is unset, but I/O to {some(names)} waits indefinitely without a path, {UNTIL_RELOAD}"
     return None

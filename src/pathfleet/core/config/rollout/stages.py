@@ -62,56 +62,55 @@ Turn = Go | Wait | Stopped
 
 
 def turn(
-    digest: str | None, node: str, roll: Roll | None, applied: Mapping[str, Applied], *, first: bool = False
+    digest: str | None, node: str, roll: Roll | None, applied: Mapping[str, Applied], *, has_lock: bool = False
 ) -> Turn:
     """Return the next step of a node whose configuration is `digest`, None to remove it.
 
-    `applied` has the current reports of the nodes. `first`: the node has the lock.
+    `applied` has the current reports of the nodes.
     """
-    before: str | None = None
-    if roll is not None and roll.digest == digest:
-        before = roll.first
-        if node in roll.failed:
-            return Stopped(roll.failed[node])
-        if for_good := roll.failed.keys() - roll.awaited.keys():
-            return Stopped(
-                f"not applied, because node {min(for_good)} failed; "
-                "correct the configuration, or run `pathfleet config apply --retry`"
-            )
-        if roll.failed:
-            return Stopped(
-                f"not applied yet, because node {min(roll.failed)} met a fault of the SAN; "
-                "the rollout continues after its repair"
-            )
-        if roll.no_canary:
-            return Go()
-    # a node without any configuration proves nothing about removing it, unless it is the canary node
-    witnesses = [name for name in applied if name != node and (digest is not None or name == before)]
-    if any(proves(applied[name], digest) for name in witnesses):
+    roll = _for_digest(roll, digest)
+    if node in roll.failed:
+        return Stopped(roll.failed[node])
+    if for_good := roll.failed.keys() - roll.awaited.keys():
+        return Stopped(
+            f"not applied, because node {min(for_good)} failed; "
+            "correct the configuration, or run `pathfleet config apply --retry`"
+        )
+    if roll.failed:
+        return Stopped(
+            f"not applied yet, because node {min(roll.failed)} met a fault of the SAN; "
+            "the rollout continues after its repair"
+        )
+    canary = roll.first
+    witnesses = applied.keys() - {node}
+    if digest is None:  # any other node may never have had a configuration, and so proves nothing about removing it
+        witnesses &= {canary}
+    if roll.no_canary or any(proves(applied[witness], digest) for witness in witnesses):
         return Go()
-    return Go() if first and before in (None, node) else Wait()
+    is_canary_free = canary is None or canary == node
+    return Go() if has_lock and is_canary_free else Wait()
 
 
-def proves(said: Applied, digest: str | None) -> bool:
+def proves(report: Applied, digest: str | None) -> bool:
     """Return whether a node reports that it applied a configuration without an error."""
-    return (said.digest or None) == digest and said.error is None
+    return (report.digest or None) == digest and report.error is None
 
 
 def begun(roll: Roll | None, digest: str | None, node: str) -> Roll:
     """Return the file when a node starts as the canary node."""
-    return msgspec.structs.replace(_of(roll, digest), first=node)
+    return msgspec.structs.replace(_for_digest(roll, digest), first=node)
 
 
 def given_back(roll: Roll | None, digest: str | None, node: str) -> Roll:
     """Return the file when the canary node cannot try, so that another node can."""
     known = roll if roll is not None else Roll(digest)
-    ours = (known.digest, known.first) == (digest, node)
-    return msgspec.structs.replace(known, first=None) if ours else known
+    is_canary = (known.digest, known.first) == (digest, node)
+    return msgspec.structs.replace(known, first=None) if is_canary else known
 
 
 def failed(roll: Roll | None, digest: str | None, node: str, error: str, repair: Repair | None = None) -> Roll:
     """Return the file when a node has failed. After a `repair`, it tries again."""
-    known = _of(roll, digest)
+    known = _for_digest(roll, digest)
     awaited = {**known.awaited, node: repair} if repair else _without(known.awaited, node)
     return msgspec.structs.replace(known, failed={**known.failed, node: error}, awaited=awaited)
 
@@ -133,7 +132,8 @@ def _without(by_node: Mapping[str, _T], node: str) -> dict[str, _T]:
     return {name: value for name, value in by_node.items() if name != node}
 
 
-def _of(roll: Roll | None, digest: str | None) -> Roll:
+def _for_digest(roll: Roll | None, digest: str | None) -> Roll:
+    """Return the rollout of a configuration. The file may still have that of another one, which does not count."""
     return roll if roll is not None and roll.digest == digest else Roll(digest)
 
 

@@ -53,25 +53,25 @@ def since(followed: Followed, changes: Record, now: Files) -> Unplanned:
     edits: list[Change] = []
     # the record has no room for the files of some thousand LUNs
     versions = {**changes.versions, files.digest: files, now.digest: now}
-    for change in _missed(followed.age, record.settled(changes, now, followed.age.time + 1)):
+    for change in _missed_changes(followed.age, record.settled(changes, now, followed.age.time + 1)):
         if not change.is_planned:
             edits.append(change)
             continue
         before = versions.get(change.before)
         after = versions.get(change.after)
-        if before and after and edits:
-            files = _with_change(files, before, after)
+        if before and after and edits:  # `after` includes the edits, so take only the command's difference
+            files = _with_difference(files, before, after)
         elif after:
             files = after
-        if files.digest == change.after:
+        if files.digest == change.after:  # nothing of the edits is left out
             edits.clear()
         elif edits and edits[-1].before == change.after:  # a revert
             edits.pop()
     return Unplanned(files, tuple(edit.id for edit in edits))
 
 
-def _with_change(files: Files, before: Files, after: Files) -> Files:
-    """Return the files with the difference of a command. One that replaces a lost file decides all."""
+def _with_difference(files: Files, before: Files, after: Files) -> Files:
+    """Return a node's files with the difference that a command made. One that replaces a lost file decides all."""
     has_lost_luns = not _is_blank(files.content) and _is_blank(before.content)
     has_lost_overrides = not _is_blank(files.overrides) and _is_blank(before.overrides)
     if has_lost_luns or has_lost_overrides:
@@ -111,10 +111,12 @@ def _merged(own: Mapping[str, _V], old: Mapping[str, _V], new: Mapping[str, _V])
 
 
 def _is_blank(content: bytes) -> bool:
+    """Return whether a file has lost its content: it is empty, or has zeros in place of text."""
     return not content.strip() or b"\0" in content
 
 
-def _missed(age: Age, changes: Record) -> list[Change]:
+def _missed_changes(age: Age, changes: Record) -> list[Change]:
+    """Return the changes of the files that came after the last one that a node followed, which has this `age`."""
     of_files = [change for change in changes.changes if not change.is_action]
     if age.is_related(record.age(changes)):
         # a store that was restored or has lost its record uses ids again
