@@ -154,7 +154,7 @@ async def test_configurations_add_the_guests_that_do_not_run(site):
     storages = "lvm: san\n\tvgname san\n\tshared 1\n\nlvm: idle\n\tvgname idle\n\tshared 1\n\npurestorage: pure\n"
     disks = {100: "san:a", 101: "san:b", 102: "idle:c", 103: "pure:d", 104: "local:104/e.raw"}
     files = {f"nodes/pve1/qemu-server/{vmid}.conf": f"scsi0: {disk}\n".encode() for vmid, disk in disks.items()}
-    site.live.fabric.stopped = Stopped(configs.parse(files), storagecfg.parse(storages).storages)
+    site.live.fabric.take_guests(Stopped(configs.parse(files), storagecfg.parse(storages).storages))
     both = ("pve2", "pve3")
     assert [(one.guest, one.state, one.able, one.unknown) for one in site.live.fabric.destinations(["pve1"])] == [
         ("VM 100", "running", both, ()),
@@ -176,7 +176,7 @@ async def test_a_lun_on_demand_needs_only_its_array():
         (after,) = view.fabric.destinations(["pve1"])
         (lun,) = (await view.find_guests("103")).guests[0].luns
     files = {"nodes/pve1/qemu-server/103.conf": f"scsi0: /dev/disk/by-id/dm-uuid-mpath-{lun.wwid}".encode()}
-    view.fabric.stopped = Stopped(configs.parse(files), {})
+    view.fabric.take_guests(Stopped(configs.parse(files), {}))
     assert view.fabric.destinations(["pve1"])[0].reasons == before.reasons, "no plug-in attaches a plain path"
     assert (before.able, before.reasons) == (("pve2",), {"pve3": "no-map", "pve4": "no-map"})
     assert (after.able, after.reasons) == (("pve2", "pve4"), {"pve3": "no-array"})
@@ -192,7 +192,7 @@ async def _with_disks(site, number, *disks, node="pve1"):
     """Return the status of a VM with these disks."""
     text = "".join(f"scsi{place}: {disk}\n" for place, disk in enumerate(disks))
     guests = configs.parse({f"nodes/{node}/qemu-server/{number}.conf": text.encode()})
-    site.live.fabric.stopped = Stopped(guests, storagecfg.parse(STORAGES).storages)
+    site.live.fabric.take_guests(Stopped(guests, storagecfg.parse(STORAGES).storages))
     return (await site.live.find_guests(str(number))).guests[0]
 
 
@@ -226,7 +226,7 @@ async def test_a_guest_can_go_only_where_its_shared_storages_are_enabled(site):
     guests = configs.parse({"nodes/pve1/qemu-server/100.conf": b"scsi0: san:a\nscsi1: ssd:b\n"})
     for line, unable in {"nodes pve1,pve3": ["pve2"], "disable": ["pve2", "pve3"], "saferemove 0": []}.items():
         text = f"lvm: san\n\tvgname san\n\tshared 1\n\t{line}\n\nlvm: ssd\n\tvgname ssd\n\tnodes pve1\n"
-        site.live.fabric.stopped = Stopped(guests, storagecfg.parse(text).storages)
+        site.live.fabric.take_guests(Stopped(guests, storagecfg.parse(text).storages))
         assert site.live.fabric.destinations(["pve1"])[0].reasons == dict.fromkeys(unable, "no-storage")
 
 
@@ -235,7 +235,7 @@ async def test_a_guest_cannot_start_where_its_storage_is_not_enabled(site):
     await _runs(site, "VM 100", (users.GROUP, "san"))
     guests = configs.parse({f"nodes/pve1/qemu-server/{number}.conf": b"scsi0: san:a\n" for number in (100, 101)})
     storages = storagecfg.parse("lvm: san\n\tvgname san\n\tshared 1\n\tnodes pve2\n").storages
-    site.live.fabric.stopped = Stopped(guests, storages)
+    site.live.fabric.take_guests(Stopped(guests, storages))
     running, stopped = (await site.live.find_guests("10", partly=True)).guests
     assert (running.health, stopped.health) == ("optimal", "missing")
     assert all("its storage is not enabled there" in guest.title for guest in (running, stopped))
@@ -247,7 +247,7 @@ async def test_a_guest_also_needs_the_storage_of_the_base(site):
     guests = configs.parse({"nodes/pve1/qemu-server/100.conf": b"scsi0: san:a\n"})
     text = "iscsi: low\n\tportal 192.0.2.1\n\ttarget iqn.x\n\tnodes pve1,pve3\n\n"
     text += f"lvm: san\n\tvgname san\n\tshared 1\n\tbase low:0.0.1.scsi-3{1:032}\n"
-    site.live.fabric.stopped = Stopped(guests, storagecfg.parse(text).storages)
+    site.live.fabric.take_guests(Stopped(guests, storagecfg.parse(text).storages))
     assert site.live.fabric.destinations(["pve1"])[0].reasons == {"pve2": "no-storage"}
 
 

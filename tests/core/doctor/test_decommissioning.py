@@ -124,7 +124,7 @@ def test_no_paths_are_decommissioned_on_a_node_in_maintenance(nodes, is_refused)
 
 def test_nothing_is_decommissioned_while_the_windows_cannot_be_read():
     examined, san = cluster(thinned())
-    san.windows_trouble = "the file is damaged"
+    san.plan(b"{")
     with pytest.raises(Unfit, match="windows"):
         planned("luns-below-expected", examined, san)
 

@@ -3,6 +3,7 @@
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.state.inputs import SanInputs
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.maps.health import health_of
 from pathfleet.core.matrix.column import Published, judge
@@ -54,11 +55,10 @@ def by_name(*columns):
     return {column.node: column for column in columns}
 
 
-def followed(*columns, work_on=(), **attributes):
+def followed(*columns, work_on=(), windows_file=None, **inputs):
     """Return the SAN of these nodes, with a window of ten minutes for each part in `work_on`."""
     fabric = Fabric()
-    for name, value in attributes.items():
-        setattr(fabric, name, value)
-    fabric.follow(by_name(*columns), NOW)
+    fabric.plan(windows_file)
+    fabric.follow(by_name(*columns), NOW, SanInputs(**inputs))
     windows = (Window(number, (part,), "", NOW, NOW + 600, "work") for number, part in enumerate(work_on, 1))
     return fabric.under(tuple(map(fabric.completed, windows)), NOW) if work_on else fabric

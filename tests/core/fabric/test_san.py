@@ -7,6 +7,7 @@ import pytest
 
 from pathfleet.core.fabric.impact_text import worded
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.state.inputs import SanInputs
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix import column
 from pathfleet.core.report import node, report
@@ -109,10 +110,10 @@ def test_while_the_store_fails_it_is_the_only_new_cause_and_no_other_one_settles
     fabric = Fabric()
     fabric.follow(columns(values()), NOW)
     fabric.follow(columns(values([PORT])), NOW + 1)
-    fabric.follow(columns(values([PORT])), NOW + 2, is_store_lost=True)
+    fabric.follow(columns(values([PORT])), NOW + 2, SanInputs(is_store_lost=True))
     assert [cause.settled for cause in fabric.causes(NOW + 60).causes] == [False]
     lost = {host: column.judge(host, None, each.published, NOW) for host, each in columns(values()).items()}
-    fabric.follow(lost, NOW + 20, is_store_lost=True)
+    fabric.follow(lost, NOW + 20, SanInputs(is_store_lost=True))
     assert titles(fabric) == ["The cluster store is not available"]
     port = next(part for part in fabric.parts if part.startswith("host-port:"))
     assert [fabric.successor(each) for each in ("store", port, f"unsteady:{port}")] == [None, port, f"unsteady:{port}"]

@@ -2,10 +2,10 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.matrix.clock import wrong_clock
+from pathfleet.core.matrix.column import Column, Published, WrongClock
 from pathfleet.core.report.node import PublishedNodeInfo, Versions
 from pathfleet.core.report.report import Report
-from pathfleet.core.view.view import WrongClock, wrong_clock
 from tests.core.matrix.columns import NOW, node
 
 AHEAD, BEHIND = WrongClock("n0", is_ahead=True), WrongClock("n0", is_ahead=False)

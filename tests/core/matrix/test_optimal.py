@@ -12,11 +12,11 @@ from pathfleet.core.maps.health import Facts, judge_all
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.maps.stalls import Stalls
 from pathfleet.core.matrix import column
+from pathfleet.core.matrix.clock import wrong_clock
 from pathfleet.core.matrix.expectation import Expected, expectations
 from pathfleet.core.matrix.heads import node_head
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.storage.storagecfg import Storages
-from pathfleet.core.view.view import wrong_clock
 from pathfleet.core.wire import wire
 from tests.core.matrix.columns import NOW, OPTIMAL, node, rows
 from tests.replies import group, map_, path, reply

@@ -59,6 +59,6 @@ def cluster(storages="", guests=None, files=None, **nodes):
     view = view_of(nodes, NOW, {storagecfg.FILE: storages.encode(), **(files or {})})
     if guests:
         texts = {f"nodes/{path}.conf": text.encode() for path, text in guests.items()}
-        view.fabric.stopped = Stopped(configs.parse(texts), storagecfg.parse(storages).storages)
+        view.fabric.take_guests(Stopped(configs.parse(texts), storagecfg.parse(storages).storages))
         view.update(NOW)
     return view

@@ -46,7 +46,7 @@ def without_map(last):
 def answer(text, n1, *, n2=None, file="n1/qemu-server/101", files=None, source=None):
     view = view_with(n1, n2 or host("n2"), files={storagecfg.FILE: STORAGES.encode(), **(files or {})}, source=source)
     guests = configs.parse({f"nodes/{file}.conf": f"name: web\n{text}".encode()})
-    view.fabric.stopped = Stopped(guests, view.files.storages.storages, view.files.storage_luns)
+    view.fabric.take_guests(Stopped(guests, view.files.storages.storages, view.files.storage_luns))
     view.update(NOW)
     return readiness_for(view, "n1", "101", NOW)
 

@@ -308,7 +308,7 @@ class Live:
         self._guests_read_for = None if guests.unread else (revision, booting)
         storages, learned = self.files.storages.storages, self.files.storage_luns
         if before is None or (guests, storages, learned) != (before.guests, before.storages, before.learned):
-            self.fabric.stopped = stopped.Stopped(guests, storages, learned)
+            self.fabric.take_guests(stopped.Stopped(guests, storages, learned))
 
     async def _follow_guests(self) -> None:
         # only the guests tell a static LUN from a leftover on an array on demand, and whether a map's name matters

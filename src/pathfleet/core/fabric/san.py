@@ -39,6 +39,7 @@ from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.fabric.model.naming import Names, device_of, part_name, ports_of, short_port_name
 from pathfleet.core.fabric.model.redundancy import WeaknessFinder
 from pathfleet.core.fabric.state import following
+from pathfleet.core.fabric.state.inputs import NO_INPUTS, SanInputs
 from pathfleet.core.fabric.state.nodes import Nodes
 from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.fabric.windows import Window
@@ -47,14 +48,12 @@ from pathfleet.core.report import notes
 from pathfleet.core.report.cause_users import Blocking, Destinations
 from pathfleet.core.report.fabric import DOWN, GONE
 from pathfleet.core.report.notes import NO_NOTES, Notes
-from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.text.words import count, listed
 from pathfleet.errors import Malformed, NotFound
 
 if TYPE_CHECKING:
     from pathfleet.core.fabric.causes.blame import Blame
     from pathfleet.core.matrix.column import Column
-    from pathfleet.core.matrix.expectation import Expectations
     from pathfleet.core.report.failed_io import FailedIo
     from pathfleet.core.use.guests.stopped import Stopped
 
@@ -76,12 +75,15 @@ class _Cached(Struct, Generic[_T], frozen=True):
 class Fabric:
     """The parts of the SAN and their causes of trouble, as of the last `follow`.
 
+    It changes in place, but only through `follow`, `note`, `plan`, `take_guests` and `pin`. Callers assign no
+    attribute. A `copy` can follow in another thread while the original is read.
+
     Without `has_agents`, remedies name no command that needs an agent. `further_causes` are listed with those that
-    the reports show. A `copy` can follow in another thread while the original is read.
+    the reports show.
     """
 
     def __init__(self, *, has_agents: bool = True, further_causes: Iterable[CauseEntry] = ()) -> None:
-        #: The time of the causes until the next `follow`, if newer reports may be waiting for it.
+        #: The time that `pin` has set.
         self.pinned_at: float | None = None
         self._notes = NO_NOTES
         #: Why the stored notes are not used, None if they are.
@@ -89,21 +91,8 @@ class Fabric:
         #: The stored maintenance windows, and why they are unknown.
         self.windows: tuple[Window, ...] = ()
         self.windows_trouble: str | None = None
-        #: Members without a column because their agent was removed, each with whether it is online.
-        self.forgotten: Mapping[str, bool | None] = {}
-        #: The names of the users that forgotten nodes reported last.
-        self.last_users: Mapping[str, tuple[str, ...]] = {}
         #: The guests of Proxmox VE by their configurations, None unless these were read.
         self.stopped: Stopped | None = None
-        #: Whether it follows only one node of a cluster, and whether the platform has guests that can be `stopped`.
-        self.is_alone = self.expects_guests = False
-        #: The node that it follows, if not even the last reports of the others are known.
-        self.only_node: str | None = None
-        #: Where files expect LUNs.
-        self.expectations: Expectations = {}
-        self.storages = Storages({})
-        #: What texts call the LUNs, by WWID.
-        self.labels: Mapping[str, str] = {}
 
         empty = build(())
         self._followed = SanState(
@@ -130,20 +119,13 @@ class Fabric:
 
     @property
     def san_state(self) -> SanState:
-        """The result of the last `follow`, with the attributes that callers can set as they are now."""
+        """The result of the last `follow`, with the notes and guests as they are now."""
         return replace(
             self._followed,
             notes=self._notes,
             notes_trouble=self.trouble,
             windows_trouble=self.windows_trouble,
-            forgotten=self.forgotten,
-            last_users=self.last_users,
             stopped=self.stopped,
-            expectations=self.expectations,
-            storages=self.storages,
-            labels=self.labels,
-            is_partial=self.is_partial,
-            only_node=self.only_node,
         )
 
     @property
@@ -173,17 +155,21 @@ class Fabric:
             self.windows = ()
             self.windows_trouble = str(error)
 
-    def follow(
-        self, columns: Mapping[str, Column], now: float, *, is_first: bool = False, is_store_lost: bool = False
-    ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-        """Update the causes from the current columns. Return the titles of causes that began and that ended.
+    def take_guests(self, stopped: Stopped) -> None:
+        """Take the configurations of guests. They count at once, without a `follow`."""
+        self.stopped = stopped
 
-        `is_first`: not all nodes have been read yet, so it is unknown when a cause began. `is_store_lost`: the columns
-        are out of date.
-        """
+    def pin(self, now: float) -> None:
+        """Keep the time of the causes at `now` until the next `follow`, because newer reports may be waiting."""
+        self.pinned_at = now
+
+    def follow(
+        self, columns: Mapping[str, Column], now: float, inputs: SanInputs = NO_INPUTS
+    ) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Update the causes from the current columns. Return the titles of causes that began and that ended."""
         self.pinned_at = None
         nodes_before = self._followed.nodes
-        san = following.with_columns(self._followed, columns, now, is_store_lost=is_store_lost)
+        san = following.with_columns(self._followed, columns, now, inputs)
         self._followed = san
 
         graph_inputs = (san.nodes.reported_connections, san.troubles, self._notes, self.windows)
@@ -193,7 +179,7 @@ class Fabric:
                 self._followed = following.with_array_names(san)
             return (), ()
 
-        is_first = is_first or self._graph_inputs is None
+        is_first = inputs.is_first or self._graph_inputs is None
         san = following.with_graph(san, self.graph(self._notes), self.windows, is_first=is_first)
         self._followed = following.with_array_names(san)
         self._graph_inputs = graph_inputs
@@ -218,14 +204,18 @@ class Fabric:
         other = copy(self)
         other.windows = stored
         other.windows_trouble = None
-        other.follow(self._followed.nodes.columns, now, is_store_lost=self.is_store_lost)
+        other.follow(self._followed.nodes.columns, now, self._inputs_of_copy())
         return other
 
     def with_columns(self, columns: Mapping[str, Column], now: int) -> Fabric:
         """Return a copy of this SAN in which some nodes have other columns."""
         other = copy(self)
-        other.follow({**self._followed.nodes.columns, **columns}, now, is_store_lost=self.is_store_lost)
+        other.follow({**self._followed.nodes.columns, **columns}, now, self._inputs_of_copy())
         return other
+
+    def _inputs_of_copy(self) -> SanInputs:
+        """Return the last inputs for a copy that follows again. It keeps the start times of the causes."""
+        return replace(self._followed.inputs, is_first=False)
 
     # The store and the nodes
 
@@ -238,6 +228,11 @@ class Fabric:
     def is_store_lost(self) -> bool:
         """Whether the reports may be out of date because the store fails."""
         return self._followed.store_lost_at is not None
+
+    @property
+    def forgotten(self) -> Mapping[str, bool | None]:
+        """The members without a column because their agent was removed, each with whether it is online."""
+        return self._followed.inputs.forgotten
 
     @property
     def stored_notes(self) -> Notes:
@@ -278,6 +273,11 @@ class Fabric:
     def names(self) -> Names:
         """The names of LUNs and arrays."""
         return self.san_state.names
+
+    @property
+    def labels(self) -> Mapping[str, str]:
+        """What texts call the LUNs, by WWID."""
+        return self._followed.inputs.labels
 
     @property
     def own_names(self) -> Mapping[str, str]:
@@ -409,7 +409,7 @@ class Fabric:
         """Return a clause with the parts that took all paths during failed I/O on some nodes, empty if unknown."""
         from pathfleet.core.fabric.answers import lost_paths  # noqa: PLC0415 - failed I/O is rare
 
-        if self.is_alone:  # one node cannot tell its own cable from a switch
+        if self._followed.inputs.is_alone:  # one node cannot tell its own cable from a switch
             return ""
         self._blames = self._blames.renewed(self._followed.maintenance, dict)
         known = self._blames.result
@@ -474,7 +474,14 @@ class Fabric:
     def planned(self) -> Planned:
         """The open maintenance windows with their progress."""
         san = self.san_state
-        inputs = (san.maintenance, self.unknown, san.nodes.hosts, san.labels, san.stopped, san.expectations)
+        inputs = (
+            san.maintenance,
+            self.unknown,
+            san.nodes.hosts,
+            san.inputs.labels,
+            san.stopped,
+            san.inputs.expectations,
+        )
         self._planned = self._planned.renewed(inputs, lambda: window_list.planned(san))
         return self._planned.result
 
@@ -484,7 +491,7 @@ class Fabric:
         san = self.san_state
         inputs: list[object] = [san.maintenance]  # a new object whenever the SAN changes
         if self._unsafe_windows.result:  # the last warnings name users and LUNs, which can change too
-            inputs += [san.nodes.columns, san.labels]
+            inputs += [san.nodes.columns, san.inputs.labels]
         self._unsafe_windows = self._unsafe_windows.renewed(inputs, lambda: tuple(self.window_warnings("no")))
         return replace(self.planned, unsafe=self._unsafe_windows.result)
 
@@ -547,7 +554,7 @@ class Fabric:
     @property
     def is_partial(self) -> bool:
         """Whether the other nodes, or the platform's stopped guests, have not been read."""
-        return self.is_alone or (self.expects_guests and self.stopped is None)
+        return self.san_state.is_partial
 
     @property
     def blocking(self) -> Blocking | None:

@@ -90,7 +90,7 @@ class _Touched(Struct):
 
 
 class Matrix:
-    """The matrix. Each method that changes it returns all changes."""
+    """The matrix. It changes in place, and each method that does so returns all changes. A `copy` is independent."""
 
     def __init__(self) -> None:
         self._columns: dict[str, Column] = {}

@@ -16,7 +16,7 @@ from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.report.examination import VERSION, Examination
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.text.remedy import step, verbatim, worded
-from pathfleet.core.view.view import _advice_inputs
+from pathfleet.core.view.problem_cache import _advice_inputs
 from pathfleet.system.facts.packages import distribution
 from tests.core.doctor.clusters import cluster, on_a
 from tests.core.examined import NOW, OTHER, WWID, column, disk, findings, healthy, map_, of_matches

@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.successor import CLOSED, GIVEN_UP
 from pathfleet.core.fabric.state import following
+from pathfleet.core.fabric.state.inputs import SanInputs
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.fabric import Impaired, Outage
 from tests.core.fabric.reports import NOW, fc
@@ -45,7 +46,7 @@ def test_only_a_proven_repair_counts(before, after, ending):
 )
 def test_a_cause_has_a_start_only_if_that_was_seen(is_first, since):
     fabric = followed(column(), column("n2"))
-    fabric.follow(by_name(unplugged(), column("n2")), NOW + 1, is_first=is_first)
+    fabric.follow(by_name(unplugged(), column("n2")), NOW + 1, SanInputs(is_first=is_first))
     assert [cause.since for cause in fabric.causes(NOW + 1).causes] == [since]
     assert followed(unplugged()).causes(NOW).causes[0].since is None
 
@@ -60,7 +61,7 @@ def test_a_cause_has_a_start_only_if_that_was_seen(is_first, since):
 def test_a_failure_of_the_store_neither_starts_nor_ends_a_silence(was_online, since):
     fabric = followed(column())
     for second, online in enumerate([was_online, None, False], 1):
-        fabric.follow(by_name(column(online=online)), NOW + second, is_store_lost=online is None)
+        fabric.follow(by_name(column(online=online)), NOW + second, SanInputs(is_store_lost=online is None))
     assert [cause.since for cause in fabric.causes(NOW + 3).causes] == [since]
 
 
@@ -69,7 +70,7 @@ def test_a_cause_settles_with_time_unless_reports_are_waiting():
     fabric.follow(by_name(unplugged(), column("n2")), NOW + 1)
     assert (fabric.appeared(PORT_A), fabric.appeared(PORT_B)) == (NOW + 1, None)
     assert fabric.causes(NOW + 600).causes[0].settled
-    fabric.pinned_at = NOW + 1
+    fabric.pin(NOW + 1)
     assert not fabric.causes(NOW + 600).causes[0].settled
 
 
@@ -110,4 +111,4 @@ def test_flapping_parts_are_compared_again_when_a_clock_turns_out_to_differ(flap
     flapping = [column(name, reported={"outages": outages}) for name in flapping_nodes]
     san = followed(*flapping, column("n3"), column("n4"), column("n5")).san_state
     columns = san.nodes.columns | by_name(column("n3", reported={"time": NOW + clock_offset}))
-    assert following.is_outdated(following.with_columns(san, columns, NOW, is_store_lost=False)) == is_outdated
+    assert following.is_outdated(following.with_columns(san, columns, NOW, SanInputs())) == is_outdated

@@ -15,7 +15,7 @@ BUSY = column(users=running("VM 1", "VM 2"))
     [
         pytest.param({}, {}, id="healthy"),
         pytest.param({"work_on": ["node:n2"]}, {"n2": "maintenance"}, id="in maintenance"),
-        pytest.param({"windows_trouble": "damaged"}, {"n2": "no-report"}, id="unreadable windows"),
+        pytest.param({"windows_file": b"{"}, {"n2": "no-report"}, id="unreadable windows"),
         pytest.param({"forgotten": {"n9": True}}, {"n9": "no-report"}, id="forgotten"),
     ],
 )

@@ -4,6 +4,7 @@ import pytest
 
 from pathfleet.core.fabric.answers.verdict import decide
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.state.inputs import SanInputs
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.report import node
 from tests.core.fabric.published import NOW, PORT, SWITCH, columns, values
@@ -18,7 +19,7 @@ def followed(faults=(), silent=(), in_maintenance=(), store="sound"):
         fabric.note(b"{")
     if store == "damaged windows":
         fabric.plan(b"{")
-    fabric.follow(columns(values(faults), *silent), NOW + 1, is_store_lost=store == "lost")
+    fabric.follow(columns(values(faults), *silent), NOW + 1, SanInputs(is_store_lost=store == "lost"))
     return fabric
 
 

@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core.fabric.state.inputs import SanInputs
 from pathfleet.core.report.fabric import Impaired
 from pathfleet.errors import Malformed
 from tests.core.fabric.reports import NOW, fc
@@ -18,8 +19,8 @@ def test_open_windows_come_before_the_latest_ended_ones():
 
 
 def test_damaged_windows_are_not_listed_as_none():
-    with pytest.raises(Malformed, match="damaged"):
-        followed(column(), windows_trouble="damaged").all_windows()
+    with pytest.raises(Malformed, match="cannot read maintenance"):
+        followed(column(), windows_file=b"{").all_windows()
 
 
 def test_a_window_becomes_unsafe_when_its_spare_fails():
@@ -27,7 +28,7 @@ def test_a_window_becomes_unsafe_when_its_spare_fails():
     assert not fabric.rechecked.unsafe
     fabric.follow(by_name(unplugged()), NOW + 1)  # the part of the first window is gone
     assert "n1 would lose LUN lun" in dict(fabric.rechecked.unsafe)[2]
-    fabric.labels = {"lun": "data"}
+    fabric.follow(fabric.columns, NOW + 1, SanInputs(labels={"lun": "data"}))
     assert "n1 would lose LUN data" in dict(fabric.rechecked.unsafe)[2]
 
 

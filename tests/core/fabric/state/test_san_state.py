@@ -6,6 +6,7 @@ from copy import copy
 import pytest
 
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.state.inputs import SanInputs
 from pathfleet.core.fabric.state.nodes import Nodes
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.wire.wire import STALE
@@ -54,8 +55,7 @@ def test_a_copy_does_not_disturb_the_original():
     before = answers(fabric)
     updated = copy(fabric)
     updated.plan(b"{")
-    updated.forgotten = {"pve9": True}
-    updated.follow(columns(values([PORT]), "pve2"), NOW + 1)
+    updated.follow(columns(values([PORT]), "pve2"), NOW + 1, SanInputs(forgotten={"pve9": True}))
     assert answers(updated) != before
     assert answers(fabric) == before
     assert fabric.causes(NOW) is before[0]
@@ -71,17 +71,20 @@ def test_an_update_frees_the_earlier_state():
     assert [reference() for reference in earlier] == [None, None, None]
 
 
+@pytest.mark.parametrize(("read", "trouble"), [("note", "trouble"), ("plan", "windows_trouble")])
+def test_a_damaged_file_counts_without_an_update(read, trouble):
+    fabric = during_work()
+    before = repr(fabric.impact(["switch:A/1"]))
+    getattr(fabric, read)(b"{")
+    assert getattr(fabric, trouble) not in before
+    assert getattr(fabric, trouble) in repr(fabric.impact(["switch:A/1"]))
+
+
 @pytest.mark.parametrize(
-    ("attribute", "value"),
-    [
-        ("trouble", "EXAMPLE"),
-        ("windows_trouble", "EXAMPLE"),
-        ("forgotten", {"EXAMPLE": True}),
-        ("last_users", {"pve9": ("EXAMPLE",)}),
-    ],
+    "inputs", [SanInputs(forgotten={"EXAMPLE": True}), SanInputs(last_users={"pve9": ("EXAMPLE",)})]
 )
-def test_a_set_attribute_counts_without_an_update(attribute, value):
+def test_new_inputs_count_although_no_column_has_changed(inputs):
     fabric = during_work()
     assert "EXAMPLE" not in repr(fabric.impact(["switch:A/1"]))
-    setattr(fabric, attribute, value)
+    fabric.follow(fabric.columns, NOW, inputs)
     assert "EXAMPLE" in repr(fabric.impact(["switch:A/1"]))

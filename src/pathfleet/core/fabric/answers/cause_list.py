@@ -38,12 +38,12 @@ def cache_key(san: SanState, now: float) -> object:
     has_slow_part = any(cause.slowness for cause in san.seen.causes)
     time_in_texts = now if has_slow_part else None  # the text of a slow part depends on the time
     failure_inputs = san.maintenance, san.seen, san.seen.unsettled(now), san.nodes.columns, san.is_partial
-    text_inputs = san.notes, san.labels, san.only_node, time_in_texts
+    text_inputs = san.notes, san.inputs.labels, san.inputs.only_node, time_in_texts
     guest_move_inputs = (
         san.stopped,
-        san.forgotten,
-        san.expectations,
-        san.storages,
+        san.inputs.forgotten,
+        san.inputs.expectations,
+        san.inputs.storages,
         san.windows_trouble,
         san.store_lost_at,
     )

@@ -79,14 +79,14 @@ def destinations(
     untrusted_nodes = _untrusted_nodes(san)
     slow_or_flapping = union(cause.through for cause in san.seen.causes if cause.state == "unsteady")
     candidates = placement.Candidates(
-        san.nodes.columns, san.graph, san.expectations, untrusted_nodes, slow_or_flapping
+        san.nodes.columns, san.graph, san.inputs.expectations, untrusted_nodes, slow_or_flapping
     )
     return placement.destinations(guests, candidates, taken_out)
 
 
 def _untrusted_nodes(san: SanState) -> set[str]:
     """Return the nodes whose reports cannot justify a move: the forgotten ones, and all while the store fails."""
-    nodes = set(san.forgotten)
+    nodes = set(san.inputs.forgotten)
     if san.store_failure:
         nodes.update(san.nodes.columns)
     return nodes

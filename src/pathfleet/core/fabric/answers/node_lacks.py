@@ -42,7 +42,7 @@ def doubts(san: SanState, node: str) -> list[str]:
 
 def lacks(san: SanState, node: str) -> list[Lack]:
     """Return the LUNs that a reporting node cannot use, and then the paths that it lacks."""
-    by_wwid = cells(san.nodes.columns[node], san.expectations)
+    by_wwid = cells(san.nodes.columns[node], san.inputs.expectations)
     troubled = {wwid: cell for wwid, cell in by_wwid.items() if cell.state is not State.OPTIMAL}
     unusable = {wwid: cell for wwid, cell in troubled.items() if cell.state is not State.DEGRADED}
     of_connections = list(_of_connections(san, node, troubled))

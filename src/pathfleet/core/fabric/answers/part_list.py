@@ -44,8 +44,8 @@ def _why_no_part(san: SanState, name: str) -> str | None:
         )
     if typed_names.is_disk(stripped) or re.fullmatch(r"(/dev/)?dm-[0-9]+|[0-9]+(:[0-9]+){3}", stripped):
         return f"{stripped} is a device: `pathfleet status {shlex.quote(stripped)}` shows its LUN and its ports"
-    node = typed_names.node(ids.without_kind(stripped, "node"), san.forgotten)
-    if node in san.forgotten:
+    node = typed_names.node(ids.without_kind(stripped, "node"), san.inputs.forgotten)
+    if node in san.inputs.forgotten:
         return (
             f"{node} is forgotten, so its paths and guests are not seen; work on it needs no window, but check"
             " its guests in Proxmox VE"
@@ -59,6 +59,6 @@ def _is_lun(san: SanState, name: str) -> bool:
     for column in san.nodes.columns.values():
         luns.update((wwid, column.name_of(wwid)) for wwid in (*column.maps, *column.had))
     try:
-        return find_lun(name, luns, san.notes, labels=san.labels) is not None
+        return find_lun(name, luns, san.notes, labels=san.inputs.labels) is not None
     except BadRequest:  # several LUNs match
         return True

@@ -116,7 +116,7 @@ def _by_current_paths(san: SanState, parts: Sequence[Part]) -> Impact:
 
 def _nodes_in_doubt(san: SanState) -> tuple[str, ...]:
     """Return the nodes that may depend on any shared part, because their paths are unknown."""
-    forgotten_but_not_off = [node for node, is_online in san.forgotten.items() if is_online is not False]
+    forgotten_but_not_off = [node for node, is_online in san.inputs.forgotten.items() if is_online is not False]
     return (*san.nodes.unknown, *forgotten_but_not_off)
 
 
@@ -136,9 +136,10 @@ def _limits(san: SanState, result: Impact) -> Iterator[str]:
     """
     for warning in (*_guests_of_silent_nodes(san, result), *san.forgotten_warnings()):
         yield f"{warning}."
-    removed_nodes = san.last_users.keys() - san.nodes.columns.keys()
+    removed_nodes = san.inputs.last_users.keys() - san.nodes.columns.keys()
     for node in in_order(removed_nodes):
-        yield f"This leaves out {listed(san.last_users[node])} on the forgotten node {node}. Verify that it is off."
+        users = listed(san.inputs.last_users[node])
+        yield f"This leaves out {users} on the forgotten node {node}. Verify that it is off."
     yield from result.limits
     if san.notes_trouble:
         yield f"pathfleet {san.notes_trouble}"
@@ -177,7 +178,9 @@ def summed_up(
 
 def _with_idle_luns(impact: Impact, san: SanState, names: Names) -> Impact:
     """Return an answer with what needs its lost LUNs, if none is in use. It stays a "no": a user can come."""
-    evidence = UseEvidence(san.nodes.columns, san.expectations, san.graph.notes, names.blocking, storages=san.storages)
+    evidence = UseEvidence(
+        san.nodes.columns, san.inputs.expectations, san.graph.notes, names.blocking, storages=san.inputs.storages
+    )
     lost = ((node, loss.luns) for loss in impact.lost for node in loss.nodes)
     sentence = idle_sentence(lost, evidence, names.lun)
     if not sentence:

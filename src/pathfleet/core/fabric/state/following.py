@@ -11,6 +11,7 @@ from pathfleet.core.fabric.causes import watch
 from pathfleet.core.fabric.causes.troubles import NodeTrouble
 from pathfleet.core.fabric.maintenance.maintenance import Maintenance
 from pathfleet.core.fabric.model.graph import Connection, Graph, members
+from pathfleet.core.fabric.state.inputs import SanInputs
 from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.column import Column
@@ -19,15 +20,16 @@ from pathfleet.core.matrix.column import Column
 _FORMER_KEPT: Final = 100
 
 
-def with_columns(san: SanState, columns: Mapping[str, Column], now: float, *, is_store_lost: bool) -> SanState:
-    """Return a state with these nodes. It still has the old graph and causes."""
+def with_columns(san: SanState, columns: Mapping[str, Column], now: float, inputs: SanInputs) -> SanState:
+    """Return a state with these nodes and inputs. It still has the old graph and causes."""
     nodes = san.nodes.updated(columns, now)
     return replace(
         san,
         followed_at=now,
-        store_lost_at=(san.store_lost_at or now) if is_store_lost else None,
+        inputs=inputs,
+        store_lost_at=(san.store_lost_at or now) if inputs.is_store_lost else None,
         nodes=nodes,
-        troubles=tuple(nodes.troubles(is_store_lost=is_store_lost)),
+        troubles=tuple(nodes.troubles(is_store_lost=inputs.is_store_lost)),
     )
 
 

@@ -15,19 +15,18 @@ from pathfleet.core.fabric.impact.residents import SilentNodeLuns
 from pathfleet.core.fabric.maintenance.maintenance import Maintenance
 from pathfleet.core.fabric.model.graph import Connection, Graph
 from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.state.inputs import NO_INPUTS, SanInputs
 from pathfleet.core.fabric.state.nodes import Nodes
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.maps.nvme import Association
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.report.cause_users import Blocking
 from pathfleet.core.report.notes import NO_NOTES, Notes
-from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.use.severity import severity_of
 from pathfleet.core.use.states import UseEvidence
 
 if TYPE_CHECKING:
-    from pathfleet.core.matrix.expectation import Expectations
     from pathfleet.core.use.guests.stopped import Stopped
 
 _STORE_LOST: Final = (
@@ -40,6 +39,7 @@ class SanState(Struct, frozen=True, kw_only=True, eq=False):
 
     # The results of the last `Fabric.follow`.
     followed_at: float = 0.0
+    inputs: SanInputs = NO_INPUTS
     #: When the store failed. No cause settles after that.
     store_lost_at: float | None = None
     nodes: Nodes
@@ -58,18 +58,18 @@ class SanState(Struct, frozen=True, kw_only=True, eq=False):
     notes: Notes = NO_NOTES
     notes_trouble: str | None = None
     windows_trouble: str | None = None
-    forgotten: Mapping[str, bool | None] = {}
-    last_users: Mapping[str, tuple[str, ...]] = {}
     stopped: Stopped | None = None
-    expectations: Expectations = {}
-    storages: Storages = Storages({})
-    labels: Mapping[str, str] = {}
+
+    # These never change.
     has_agents: bool = True
-    is_partial: bool = False
     further_causes: tuple[CauseEntry, ...] = ()
-    only_node: str | None = None
     #: The command that lists all parts.
     parts_command: str = ""
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether the other nodes, or the platform's stopped guests, have not been read."""
+        return self.inputs.is_alone or (self.inputs.expects_guests and self.stopped is None)
 
     @property
     def store_failure(self) -> str | None:
@@ -93,7 +93,8 @@ class SanState(Struct, frozen=True, kw_only=True, eq=False):
 
     def forgotten_warnings(self) -> tuple[str, ...]:
         """Return a warning for each forgotten node, because every answer leaves it out."""
-        return tuple(f"{node} is forgotten, so its paths and guests are not seen" for node in in_order(self.forgotten))
+        nodes = in_order(self.inputs.forgotten)
+        return tuple(f"{node} is forgotten, so its paths and guests are not seen" for node in nodes)
 
     def blocking(self) -> Blocking | None:
         """Return a function that finds the stopped guests which could not start without some LUNs.
@@ -117,13 +118,18 @@ class SanState(Struct, frozen=True, kw_only=True, eq=False):
             given_up=self._given_up,
             map_name=self._map_name,
             is_error=self._is_error,
-            only_node=self.only_node,
+            only_node=self.inputs.only_node,
         )
 
     def evidence_of_use(self) -> UseEvidence:
         """Return the input of `use_of`."""
         return UseEvidence(
-            self.nodes.columns, self.expectations, self.notes, self.blocking(), self.is_partial, self.storages
+            self.nodes.columns,
+            self.inputs.expectations,
+            self.notes,
+            self.blocking(),
+            self.is_partial,
+            self.inputs.storages,
         )
 
     def _is_error(self, cells: Iterable[tuple[str, frozenset[str]]]) -> bool:
@@ -131,8 +137,8 @@ class SanState(Struct, frozen=True, kw_only=True, eq=False):
 
     def _lun_name(self, wwid: str) -> str | None:
         """Return the label of a LUN, or without labels its alias on any node. None if it has only its WWID."""
-        if self.labels:
-            label = self.labels.get(wwid)
+        if self.inputs.labels:
+            label = self.inputs.labels.get(wwid)
             return None if label == wwid else label
         for column in self.nodes.columns.values():
             if name := column.name_of(wwid):
