@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import astuple, replace
@@ -29,7 +30,7 @@ from pathfleet.core.facts.boot.facts import (
     ip_of,
 )
 from pathfleet.core.facts.boot.outlook import ISCSID_CONF
-from pathfleet.core.facts.node_facts import NodeFacts, Unexamined
+from pathfleet.core.facts.node_facts import Disk, NodeFacts, Unexamined
 from pathfleet.core.maps.nvme import Association, Namespace
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.system.boot import logins as boot_logins
@@ -62,46 +63,64 @@ def with_boot(
     """Return the facts with those of the boot. An unread part is listed as unexamined if a LUN depends on it."""
     if files is None:
         return facts
-    paths = _Paths(facts, sysfs, namespaces)
+    boot = _boot_facts(facts, sysfs, files, mounts, _Paths(facts, sysfs, namespaces))
+    unexamined = (
+        Unexamined(part, why, facts.node, counts=part not in files.lacks, kind=Unread.OTHER)
+        for part, why in boot.unread.items()
+        if _has_dependent_lun(part, boot)
+    )
+    return replace(facts, boot=boot, unexamined=(*facts.unexamined, *unexamined))
+
+
+def _has_dependent_lun(part: str, boot: BootFacts) -> bool:
+    """Return whether a part of the boot matters for any LUN. All parts that are not named here belong to iSCSI."""
+    if part in (UNITS, FSTAB):
+        return bool(boot.luns)
+    transports = _NVME if part == ENTRIES else (ISCSI,)
+    return any(session.transport in transports for session in boot.sessions)
+
+
+def _boot_facts(facts: NodeFacts, sysfs: Sysfs, files: BootFiles, mounts: Mounts, paths: _Paths) -> BootFacts:
     unread = dict.fromkeys(files.lacks, _SOURCE_LACKS) | dict(files.unread)
     logins = (*boot_logins.records(files.texts, unread), *boot_logins.entries(files.texts, unread))
-    maps = {each.wwid: each.device for each in facts.maps or () if each.device}
+    maps = {map_.wwid: map_.device for map_ in facts.maps or () if map_.device}
     stacked = Stacked(Stacks(sysfs, mounts), paths.devices, maps)
-    places = {place for of in mounts.values() for place in of}
-    lines = tuple(stacked.mounts(files, unread, places))
-    defined_disks = tuple(stacked.defined_disk(each, places) for each in files.guest_disks or ())
-    roots = {paths.sessions[name] for wwid in stacked.root for name in paths.of[wwid]}
-    early = [Owner("the initramfs", (each.transport,), (each.target,), early=True) for each in roots if each.target]
-    kept = {wwid for each in lines for wwid in each.luns} | paths.used
-    sessions, luns = paths.grouped(kept)
+    places = set(chain.from_iterable(mounts.values()))
+    lun_mounts = tuple(stacked.mounts(files, unread, places))
+    defined_disks = None
+    if files.guest_disks is not None:
+        defined_disks = tuple(stacked.defined_disk(disk, places) for disk in files.guest_disks)
+    owners = (*_owners_of_root(stacked.root, paths), *_early(files, sysfs), *_owners(files))
+    sessions, luns = paths.grouped(paths.used.union(*(mount.luns for mount in lun_mounts)))
     unclear = {RECORDS if part == ONE_RECORD else part for part in unread}.difference(files.lacks, files.unread)
-    name = _INITIATOR.search(files.texts.get(INITIATOR, ""))
-    boot = BootFacts(
-        sessions,
-        luns,
-        logins,
-        {name: word[:20] for name in units.JUDGED if (word := files.units.get(name))},
-        tuple(dict.fromkeys((*sorted(early, key=astuple), *_early(files, sysfs), *_owners(files)))),
-        lines,
-        next((name for name in reversed(COMMAND_LINES) if _NOMPATH.search(files.texts.get(name, ""))), ""),
-        unread,
+    initiator = _INITIATOR.search(files.texts.get(INITIATOR, ""))
+    is_renamed = bool(initiator and facts.initiator_names and initiator[1] not in facts.initiator_names)
+    without_multipath = (name for name in reversed(COMMAND_LINES) if _NOMPATH.search(files.texts.get(name, "")))
+    return BootFacts(
+        sessions=sessions,
+        luns=luns,
+        logins=logins,
+        units={name: word[:20] for name in units.JUDGED if (word := files.units.get(name))},
+        owners=tuple(dict.fromkeys(owners)),
+        mounts=lun_mounts,
+        nompath=next(without_multipath, ""),
+        unread=unread,
         unused=paths.unused(sessions),
         absent=tuple(stacked.absent),
         awaited=tuple(stacked.awaited),
         deviceless=tuple(stacked.deviceless),
         dispensable=tuple(stacked.dispensable),
-        defined_disks=None if files.guest_disks is None else defined_disks,
+        defined_disks=defined_disks,
         unclear=tuple(sorted(unclear)) if unread else None,
-        renamed=bool(name and facts.initiator_names and name[1] not in facts.initiator_names),
+        renamed=is_renamed,
     )
-    transports = {each.transport for each in sessions}
-    needs = {RECORDS: ISCSI in transports, ENTRIES: not transports.isdisjoint(_NVME), UNITS: luns, FSTAB: luns}
-    unexamined = (
-        Unexamined(part, why, facts.node, counts=part not in files.lacks, kind=Unread.OTHER)
-        for part, why in unread.items()
-        if needs.get(part, needs[RECORDS])
-    )
-    return replace(facts, boot=boot, unexamined=(*facts.unexamined, *unexamined))
+
+
+def _owners_of_root(root_luns: Sequence[str], paths: _Paths) -> list[Owner]:
+    """Return the initramfs as the owner of each session below the root file system."""
+    sessions = {paths.sessions[name] for wwid in root_luns for name in paths.of[wwid]}
+    owners = (Owner("the initramfs", (to.transport,), (to.target,), early=True) for to in sessions if to.target)
+    return sorted(owners, key=astuple)
 
 
 class _Paths:
@@ -109,37 +128,49 @@ class _Paths:
 
     def __init__(self, facts: NodeFacts, sysfs: Sysfs, namespaces: Sequence[Namespace]) -> None:
         self._sysfs = sysfs
-        namespaces = [
-            each for each in namespaces if any(of.association.transport != "pcie" for of in each.subsystem.controllers)
-        ]
+        remote_namespaces = list(filter(_is_remote, namespaces))
         self._has_srp = bool(sysfs.names("class/srp_host"))
         self.sessions: dict[str, Session] = {"": Session(), WIRED: Session(WIRED)}
-        self.devices: dict[str, Sequence[str]] = {each.wwid: each.slaves for each in facts.maps or ()}
-        self._mapped = {*self.devices}
-        self.used = self._mapped | {each.uuid for each in namespaces}
-        bare = defaultdict[str, list[str]](list)
-        for disk in facts.disks or ():
-            if disk.wwid and not disk.map and disk.wwid not in self.used:
-                bare[disk.wwid].append(disk.device)
-        self.devices |= bare
+        self.devices: dict[str, Sequence[str]] = {map_.wwid: map_.slaves for map_ in facts.maps or ()}
         self.of = {wwid: [*map(self._of_disk, disks)] for wwid, disks in self.devices.items()}
-        for wwid in [each for each in bare if self.of[each] in ([WIRED], [""])]:  # a local disk
-            del self.of[wwid], self.devices[wwid]
-        for each in namespaces:
-            for controller in each.subsystem.controllers:
-                if controller.name not in self.sessions:
-                    model = sysfs.text(f"class/nvme/{controller.name}/model")
-                    self.sessions[controller.name] = _of_controller(controller.association, model)
-            names = (re.sub(r"nvme[0-9]+c([0-9]+)n[0-9]+", r"nvme\1", path.dev) for path in each.paths)
-            self.of[each.uuid] = [name if name in self.sessions else "" for name in names]
-            self.devices[each.uuid] = [each.sysfs]
+        self._mapped = {*self.devices}
+        self.used = self._mapped | {namespace.uuid for namespace in remote_namespaces}
+        self._add_luns_without_map(facts.disks or ())
+        for namespace in remote_namespaces:
+            self._add_namespace(namespace)
+
+    def _add_luns_without_map(self, disks: Iterable[Disk]) -> None:
+        devices_by_lun = defaultdict[str, list[str]](list)
+        for disk in disks:
+            if disk.wwid and not disk.map and disk.wwid not in self.used:
+                devices_by_lun[disk.wwid].append(disk.device)
+        for wwid, devices in devices_by_lun.items():
+            sessions = [*map(self._of_disk, devices)]
+            is_local_disk = sessions in ([WIRED], [""])
+            if not is_local_disk:
+                self.of[wwid] = sessions
+                self.devices[wwid] = devices
+
+    def _add_namespace(self, namespace: Namespace) -> None:
+        for controller in namespace.subsystem.controllers:
+            if controller.name not in self.sessions:
+                model = self._sysfs.text(f"class/nvme/{controller.name}/model")
+                self.sessions[controller.name] = _of_controller(controller.association, model)
+        names = (re.sub(r"nvme[0-9]+c([0-9]+)n[0-9]+", r"nvme\1", path.dev) for path in namespace.paths)
+        self.of[namespace.uuid] = [name if name in self.sessions else "" for name in names]
+        self.devices[namespace.uuid] = [namespace.sysfs]
 
     def _of_nvme(self, directory: str) -> str:
         transport, nqn, address, model = (
             self._sysfs.text(f"{directory}/{each}") or "" for each in ("transport", "subsysnqn", "address", "model")
         )
         ends = (nvme_fields(address).get(key, "") for key in ("traddr", "trsvcid", "host_traddr", "host_iface"))
-        name = f"{nqn} {address}" if transport in (*_NVME, "fc") else WIRED if transport else ""
+        if transport in (*_NVME, "fc"):
+            name = f"{nqn} {address}"
+        elif transport:
+            name = WIRED
+        else:
+            name = ""
         self.sessions.setdefault(name, _of_controller(Association(transport, nqn, *ends), model))
         return name
 
@@ -185,6 +216,10 @@ class _Paths:
         return tuple(sessions), tuple(Luns(of, tuple(luns), mapped) for (of, mapped), luns in alike.items())
 
 
+def _is_remote(namespace: Namespace) -> bool:
+    return any(controller.association.transport != "pcie" for controller in namespace.subsystem.controllers)
+
+
 def _of_controller(to: Association, model: str | None) -> Session:
     if to.transport not in _NVME:
         return Session(NVME_FC if to.transport == "fc" else WIRED)
@@ -195,7 +230,9 @@ def _of_controller(to: Association, model: str | None) -> Session:
 def _early(files: BootFiles, sysfs: Sysfs) -> Iterator[Owner]:
     """Yield what connects before the root file system is mounted."""
     tables = (f"firmware/{name}" for name in sysfs.names("firmware") or () if name.startswith(("ibft", "iscsi_boot")))
-    places = [f"{table}/{name}" for table in tables for name in sysfs.names(table) or () if name.startswith("target")]
+    places = list[str]()
+    for table in tables:
+        places += (f"{table}/{name}" for name in sysfs.names(table) or () if name.startswith("target"))
     if places:
         targets = [sysfs.text(f"{place}/target-name") or "" for place in places]
         yield Owner("the firmware (iBFT)", (ISCSI,), tuple(targets) if all(targets) else (), early=True)

@@ -183,16 +183,20 @@ class _Host:
                 self.add(path, depth=0)
                 for script in _RUNS.findall(self.texts.get(path, "")):
                     self._add_script(script)
-        if off := {name for name in units.JUDGED if states.get(name) == "disabled"}:
-            others = (path for name, path in files.items() if states[name] == "enabled" and name not in units.JUDGED)
-            states |= dict.fromkeys(
-                off.intersection(name for path in others for name in self._started(path)), "static"
-            )
+        states |= dict.fromkeys(self._started_by_others(files, states), "static")
         # nvme-cli 2.3 has its conditions the wrong way round, and does not run if both files exist
         has_both = CONFIG in self.texts and DISCOVERY in self.texts and states.get(units.AUTOCONNECT) == "enabled"
         if has_both and f"|!{CONFIG}" in self._or_empty(files[units.AUTOCONNECT]):
             states[units.AUTOCONNECT] = "conditional"
         return {} if UNITS in self.unread else states
+
+    def _started_by_others(self, files: Mapping[str, str], states: Mapping[str, str]) -> set[str]:
+        """Return the judged units that are disabled, but that another enabled unit starts."""
+        disabled = {name for name in units.JUDGED if states.get(name) == "disabled"}
+        if not disabled:
+            return disabled
+        others = (path for name, path in files.items() if states[name] == "enabled" and name not in units.JUDGED)
+        return disabled.intersection(name for path in others for name in self._started(path))
 
     def _is_mask(self, path: str) -> bool:
         """systemd takes an empty file like a link to /dev/null."""

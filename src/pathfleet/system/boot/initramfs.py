@@ -47,10 +47,10 @@ def with_initramfs(facts: NodeFacts, sysfs: Sysfs, root: Path) -> NodeFacts:
     """Return the facts with those of the newest initramfs, which the boot loader takes by default."""
     if (boot := facts.boot) is None:
         return facts
-    wired = (
-        each for each in boot.luns if each.mapped and {boot.sessions[at].transport for at in each.sessions} == {WIRED}
-    )
-    luns = {wwid for each in wired for wwid in each.wwids}
+    luns = set[str]()
+    for alike in boot.luns:
+        if alike.mapped and {boot.sessions[place].transport for place in alike.sessions} == {WIRED}:
+            luns.update(alike.wwids)
     # backups of an image have no kernel
     names = (each.name.replace("vmlinuz", "initrd.img", 1) for each in root.glob("boot/vmlinuz-*"))
     images = in_order(name for name in names if (root / "boot" / name).exists())

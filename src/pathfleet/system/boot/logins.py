@@ -78,10 +78,11 @@ def records(texts: Mapping[str, str], unread: dict[str, str]) -> Iterator[Login]
             known = ("automatic", "onboot", *(["manual"] if keys.get("node.startup") == "manual" else []))
             named = {"node.name": target, "node.conn[0].address": address, "node.conn[0].port": port}
             is_moved = any(_plain(keys[key]) != _plain(named[key]) for key in named.keys() & keys.keys())
+            startup = "" if is_moved else next((word for word in known if word in words), "")
             login = Login(
                 Session(ISCSI, target, address, port, iface or keys.get("iface.iscsi_ifacename", "default")[:64]),
                 path,
-                next((word for word in known if word in words and not is_moved), ""),
+                startup,
                 keys.get("node.leading_login") == "Yes",
                 _count(keys.get("node.session.nr_sessions", "")),
                 keys.get("node.session.scan") != "manual",
@@ -120,36 +121,44 @@ def _plain(name: str) -> str:
 
 def entries(texts: Mapping[str, str], unread: dict[str, str]) -> Iterator[Login]:
     """Yield the ports that `nvme connect-all` asks. Adds to `unread` what is not understood."""
-    lines = _lines(texts.get(DISCOVERY, ""))
-    found = [(DISCOVERY, f"line {number} of {DISCOVERY}", options) for number, options in lines]
-    try:
-        hosts = msgspec.json.decode(texts.get(CONFIG, "").strip().encode() or b"[]", type=tuple[_Host, ...])
-    except (msgspec.DecodeError, UnicodeError):
-        unread.setdefault(ENTRIES, f"{CONFIG} is not understood")
-        hosts = ()
-    for subsystem in (each for host in hosts for each in host.subsystems):
-        if subsystem.application != "autoconnect":
-            unread.setdefault(ENTRIES, f"{CONFIG} leaves a subsystem to another program")
+    ports = [(DISCOVERY, f"line {number} of {DISCOVERY}", line) for number, line in _lines(texts.get(DISCOVERY, ""))]
+    ports += [(CONFIG, f"a port in {CONFIG}", port) for port in _configured_ports(texts.get(CONFIG, ""), unread)]
+    for file, where, options in ports:
+        if options.get("transport") in ("fc", "loop", "pcie"):
             continue
-        for port in subsystem.ports:
-            options = {key: str(getattr(port, key.replace("-", "_"))) for key in _FORMS}
-            found.append((CONFIG, f"a port in {CONFIG}", options))
-    for file, where, options in found:
-        transport, address, port_, iface, source = (options.get(key, "") for key in _FORMS)
-        if transport in ("fc", "loop", "pcie"):
-            continue
-        # with the name of a subsystem, `connect-all` finds no discovery log
-        if "discovery" in options.get("nqn", "discovery") and all(
-            form.fullmatch(options.get(key, "")) for key, form in _FORMS.items()
-        ):
-            iface, source = ("" if each == "none" else each for each in (iface, source))
-            to = Session(transport, "", address, port_ or _PORTS[transport], iface, ip_of(source) or source)
-            yield Login(to, file)
+        if session := _discovery_session(options):
+            yield Login(session, file)
         else:
             unread.setdefault(ENTRIES, f"{where} is not understood")
     for path, text in texts.items():
         if path.startswith(FABRICS) and re.search(r"^\s*[^#;\s]", text, re.MULTILINE):
             unread.setdefault(ENTRIES, f"{path} is not understood")
+
+
+def _configured_ports(text: str, unread: dict[str, str]) -> Iterator[dict[str, str]]:
+    """Yield the options of each port in config.json. Adds to `unread` what is not understood."""
+    try:
+        hosts = msgspec.json.decode(text.strip().encode() or b"[]", type=tuple[_Host, ...])
+    except (msgspec.DecodeError, UnicodeError):
+        unread.setdefault(ENTRIES, f"{CONFIG} is not understood")
+        return
+    for subsystem in (subsystem for host in hosts for subsystem in host.subsystems):
+        if subsystem.application != "autoconnect":
+            unread.setdefault(ENTRIES, f"{CONFIG} leaves a subsystem to another program")
+            continue
+        for port in subsystem.ports:
+            yield {key: str(getattr(port, key.replace("-", "_"))) for key in _FORMS}
+
+
+def _discovery_session(options: Mapping[str, str]) -> Session | None:
+    """Return the session to the discovery controller with these options, None if they describe none."""
+    if "discovery" not in options.get("nqn", "discovery"):
+        return None  # with the name of a subsystem, `connect-all` finds no discovery log
+    if not all(form.fullmatch(options.get(key, "")) for key, form in _FORMS.items()):
+        return None
+    transport, address, port, iface, source = (options.get(key, "") for key in _FORMS)
+    iface, source = ("" if value == "none" else value for value in (iface, source))
+    return Session(transport, "", address, port or _PORTS[transport], iface, ip_of(source) or source)
 
 
 def _lines(text: str) -> Iterator[tuple[int, dict[str, str]]]:

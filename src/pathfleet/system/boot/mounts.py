@@ -12,6 +12,8 @@ from functools import cached_property
 from pathlib import PurePosixPath
 from typing import Final
 
+from msgspec import Struct
+
 from pathfleet.core.facts.boot.facts import BY_HAND, FSTAB, LOCAL, REMOTE, DefinedDisk, Mount
 from pathfleet.core.facts.boot.units import REMOTE_CRYPT
 from pathfleet.core.report.examination import mark
@@ -27,6 +29,52 @@ _BY_ID: Final = "/dev/disk/by-id/"
 _MAPPED: Final = ("/dev/mapper/", f"{_BY_ID}dm-")
 _NAME_LIMIT: Final = 256
 _UNIT_OPTIONS: Final = tuple(f"x-systemd.{name}=" for name in ("requires", "wants", "required-by", "wanted-by"))
+
+
+class _Line(Struct, frozen=True):
+    """A line of fstab. `path` is the `source` as a path, and the `place` of the root is empty."""
+
+    number: int
+    source: str
+    path: str
+    place: str
+    kind: str
+    options: list[str]
+
+    @property
+    def is_automount(self) -> bool:
+        return "x-systemd.automount" in self.options or "comment=systemd.automount" in self.options
+
+    @property
+    def is_optional(self) -> bool:
+        """Whether the boot goes on without it."""
+        return self.is_automount or _is_last(self.options, "nofail", "fail")
+
+    @property
+    def needs_network(self) -> bool:
+        return "_netdev" in self.options or self.kind in _CLUSTERED
+
+    @property
+    def mounts_device_at_boot(self) -> bool:
+        """Whether systemd mounts a block device for it during the boot."""
+        if self.place in ("", "/usr") or "x-initrd.mount" in self.options:
+            return False  # the initramfs mounts these
+        if _is_last(self.options, "noauto", "auto") and not self.is_automount:
+            return False
+        return self.path.startswith("/dev/") and self.place.startswith("/")
+
+
+def _lines(fstab: str, unread: dict[str, str]) -> Iterator[_Line]:
+    """Yield the lines of fstab. Adds to `unread` if one is not understood."""
+    for number, line in enumerate(fstab.split("\n"), 1):
+        fields = [unescaped(field) for field in line.split()]
+        if not fields or fields[0].startswith("#"):
+            continue
+        if len(fields) == 1:
+            unread.setdefault(FSTAB, f"line {number} is not understood")
+            continue
+        source, place, kind, options = (*fields, "", "")[:4]
+        yield _Line(number, source, device_path(source), place.rstrip("/"), kind, options.split(","))
 
 
 class Stacked:
@@ -58,6 +106,10 @@ class Stacked:
         return self._luns[self._mounted["/"]] if "/" in self._mounted else ()
 
     @cached_property
+    def _below_root(self) -> set[Layer]:
+        return {*self._needed(self._mounted.get("/"))}
+
+    @cached_property
     def _lower(self) -> Mapping[Layer, Sequence[Layer]]:
         found = defaultdict[Layer, list[Layer]](list)
         for layer in self._luns:
@@ -74,73 +126,78 @@ class Stacked:
             for lower in self._lower.get(layer, ()):
                 yield from self._needed(lower, depth - 1, own)
 
-    def _lun_of_disk(self, name: str) -> str | None:
-        """Return the LUN of a single path, or of a partition of it."""
-        return self._disks.get(re.sub(r"(?<=[a-z])[0-9]+$", "", name.removeprefix("/dev/")))
+    def _luns_below(self, layer: Layer | None, name: str) -> list[str]:
+        """Return the LUNs below a device. Without a `layer`, it can be a single path or a partition of one."""
+        if layer:
+            return self._luns[layer]
+        wwid = self._disks.get(re.sub(r"(?<=[a-z])[0-9]+$", "", name.removeprefix("/dev/")))
+        return [wwid] if wwid else []
 
     def defined_disk(self, source: Source, places: Collection[str]) -> DefinedDisk:
         """Return a disk of a guest with its LUNs. `places` are all present mount points."""
         target = PurePosixPath(source.target or "")
         if target.is_relative_to("/dev"):
-            layer, disk = self._named.get(str(target)), self._lun_of_disk(str(target))
+            luns = self._luns_below(self._named.get(str(target)), str(target))
         else:
             place = next((place for place in map(str, (target, *target.parents)) if place in places), "")
-            layer, disk = self._mounted.get(place), None
-        luns = tuple(sorted(self._luns[layer] if layer else [disk] if disk else []))
+            luns = self._luns[self._mounted[place]] if place in self._mounted else []
         is_missing = source.target is None
-        return DefinedDisk(source.guest, mark(source.path), luns, source.start, is_missing, source.is_optional)
+        return DefinedDisk(
+            source.guest, mark(source.path), tuple(sorted(luns)), source.start, is_missing, source.is_optional
+        )
 
     def mounts(self, files: BootFiles, unread: dict[str, str], places: Collection[str]) -> Iterator[Mount]:
         """Yield the mounts of fstab on these LUNs. Adds to `unread` if a line is not understood.
 
         `places` are all present mount points.
         """
-        crypttab, below_root = _crypttab(files), {*self._needed(self._mounted.get("/"))}
+        crypttab = _crypttab(files)
         # dracut runs `lvchange -K -ay` for these volumes, and `vgchange -ay` for these groups (lvm_scan.sh)
         early = {"", *re.findall(r"\brd\.lvm\.(?:lv|vg)=(\S+)", files.texts.get(COMMAND_LINES[0], ""))}
-        for number, line in enumerate(files.texts.get(FSTAB, "").split("\n"), 1):
-            fields = [unescaped(each) for each in line.split()]
-            if not fields or fields[0].startswith("#"):
+        for line in _lines(files.texts.get(FSTAB, ""), unread):
+            if not line.mounts_device_at_boot:
                 continue
-            if not fields[1:]:
-                unread.setdefault(FSTAB, f"line {number} is not understood")
-                continue
-            source, place, kind, listed = (*fields, "", "")[:4]
-            options, place, path = listed.split(","), place.rstrip("/"), device_path(source)
-            is_automount = not {"x-systemd.automount", "comment=systemd.automount"}.isdisjoint(options)
-            # the initramfs mounts the root, which is the empty place, and /usr
-            is_early = place in ("", "/usr") or "x-initrd.mount" in options
-            is_manual = _is_last(options, "noauto", "auto") and not is_automount
-            if is_early or is_manual or not (path.startswith("/dev/") and place.startswith("/")):
-                continue
-            name = files.links.get(path) or _as_mapped(path)
-            layer = self._mounted.get(place) or self._named.get(name) or self._named.get(path)
-            disk = self._lun_of_disk(name)
-            netdev = "_netdev" in options or kind in _CLUSTERED
-            optional = is_automount or _is_last(options, "nofail", "fail")
-            if luns := self._luns[layer] if layer else [disk] if disk else []:
-                needed = {*self._needed(layer)} - below_root
-                volumes = {_volume(part) for part in needed if part.mapped not in crypttab} - early
-                yield Mount(
-                    place[:_NAME_LIMIT],
-                    source[:_NAME_LIMIT],
-                    tuple(sorted(luns)),
-                    _stable(layer, luns[0]) if layer else "",
-                    netdev=netdev,
-                    optional=optional,
-                    mounted=place in self._mounted,
-                    needs_map=path.startswith(_MAPPED) and bool(layer and _OF_MAP.fullmatch(layer.uuid or "")),
-                    volumes=tuple(sorted(volumes)),
-                    by_dracut=bool(volumes) and all(volume.partition("/")[0] in early for volume in volumes),
-                    unlocking=tuple(sorted({_unlocking(part, path, crypttab) for part in needed} - {""})),
-                    has_units=any(option.startswith(_UNIT_OPTIONS) for option in options),
-                )
-            elif not (path in files.links or place in places):
-                wwid = next((wwid for wwid in self._unmapped if wwid in path and path.startswith(_MAPPED)), "")
-                self.deviceless.append(place[:_NAME_LIMIT])
-                self.dispensable += [place[:_NAME_LIMIT]] if optional else []
-                self.absent += [] if netdev or optional else [number]
-                self.awaited += [(number, wwid)] if wwid or (netdev and not optional) else []
+            name = files.links.get(line.path) or _as_mapped(line.path)
+            layer = self._mounted.get(line.place) or self._named.get(name) or self._named.get(line.path)
+            if luns := self._luns_below(layer, name):
+                yield self._mount(line, layer, luns, crypttab, early)
+            elif line.path not in files.links and line.place not in places:
+                self._note_missing_device(line)
+
+    def _mount(
+        self, line: _Line, layer: Layer | None, luns: Sequence[str], crypttab: Mapping[str, list[str]], early: set[str]
+    ) -> Mount:
+        """Return a line on LUNs with the devices that the boot must activate or unlock. dracut activates `early`."""
+        needed = {*self._needed(layer)} - self._below_root
+        volumes = {_volume(part) for part in needed if part.mapped not in crypttab} - early
+        by_dracut = bool(volumes) and all(volume.partition("/")[0] in early for volume in volumes)
+        is_on_map = bool(layer and _OF_MAP.fullmatch(layer.uuid or ""))
+        unlocking = {_unlocking(part, line.path, crypttab) for part in needed} - {""}
+        return Mount(
+            line.place[:_NAME_LIMIT],
+            line.source[:_NAME_LIMIT],
+            tuple(sorted(luns)),
+            _stable(layer, luns[0]) if layer else "",
+            netdev=line.needs_network,
+            optional=line.is_optional,
+            mounted=line.place in self._mounted,
+            needs_map=is_on_map and line.path.startswith(_MAPPED),
+            volumes=tuple(sorted(volumes)),
+            by_dracut=by_dracut,
+            unlocking=tuple(sorted(unlocking)),
+            has_units=any(option.startswith(_UNIT_OPTIONS) for option in line.options),
+        )
+
+    def _note_missing_device(self, line: _Line) -> None:
+        """Record a line whose device is not there. It may name the map of a LUN that has only disks."""
+        self.deviceless.append(line.place[:_NAME_LIMIT])
+        if line.is_optional:
+            self.dispensable.append(line.place[:_NAME_LIMIT])
+        elif not line.needs_network:
+            self.absent.append(line.number)
+        wwid = next((wwid for wwid in self._unmapped if wwid in line.path and line.path.startswith(_MAPPED)), "")
+        if wwid or (line.needs_network and not line.is_optional):
+            self.awaited.append((line.number, wwid))
 
 
 def _volume(layer: Layer) -> str:
@@ -162,10 +219,13 @@ def _unlocking(layer: Layer, source: str, crypttab: Mapping[str, Sequence[str]])
     if (options := crypttab.get(layer.mapped or "")) is None:
         return BY_HAND if re.match(r"CRYPT-(?!SUBDEV|INTEGRITY|VERITY)", layer.uuid or "") else ""
     is_manual = _is_last(options, "noauto", "auto")
-    if not (is_manual or "_netdev" in options):
-        return "" if _is_last(options, "nofail", "fail") else LOCAL
-    # only this name of the device starts its unit
-    return "" if source == f"/dev/mapper/{layer.mapped}" else BY_HAND if is_manual else REMOTE
+    if is_manual or "_netdev" in options:
+        if source == f"/dev/mapper/{layer.mapped}":
+            return ""  # systemd unlocks the device when a mount uses this name
+        return BY_HAND if is_manual else REMOTE
+    if _is_last(options, "nofail", "fail"):
+        return ""
+    return LOCAL
 
 
 def _is_last(options: Sequence[str], word: str, opposite: str) -> bool:
@@ -182,6 +242,8 @@ def _stable(layer: Layer, wwid: str) -> str:
     """Return the link of udev that leads to the same device after a boot."""
     if layer.mapped:
         return f"{_BY_ID}dm-uuid-{layer.uuid}" if _OF_MAP.fullmatch(layer.uuid or "") else layer.paths[-1]
-    part = re.search(r"[0-9]+$", layer.name) if layer.is_partition else None
-    kind = "nvme" if layer.name.startswith("nvme") else "scsi" if layer.name.startswith("sd") else ""
-    return kind and f"{_BY_ID}{kind}-{wwid}" + (f"-part{part[0]}" if part else "")
+    if not layer.name.startswith(("nvme", "sd")):
+        return ""
+    link = f"{_BY_ID}nvme-{wwid}" if layer.name.startswith("nvme") else f"{_BY_ID}scsi-{wwid}"
+    number = re.search(r"[0-9]+$", layer.name) if layer.is_partition else None
+    return f"{link}-part{number[0]}" if number else link
