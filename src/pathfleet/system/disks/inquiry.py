@@ -51,7 +51,8 @@ def with_answers(facts: NodeFacts, answers: Mapping[str, str | None]) -> NodeFac
 
 async def with_stale(facts: NodeFacts, sysfs: Sysfs) -> NodeFacts:
     """Return the facts with the SAN disks without a map whose target denies their LUN, as far as time allows."""
-    names = [each.device for each in facts.disks or () if not each.map and each.device.startswith("sd")]
+    without_map = (disk.device for disk in facts.disks or () if not disk.map)
+    names = [name for name in without_map if name.startswith("sd")]
     found, end = list[str](), time.monotonic() + _STALE_SECONDS
 
     def ask_all() -> None:
@@ -79,7 +80,9 @@ def _maps(sysfs: Sysfs) -> _Maps:
     maps = sysfs.multipath_maps()
     if maps is None:
         raise CannotTell("cannot read /sys/block")
-    paths = {name: wwid for wwid, map_ in maps.items() for name in map_.slaves or () if name.startswith("sd")}
+    paths = dict[str, str]()
+    for wwid, map_ in maps.items():
+        paths |= {name: wwid for name in map_.slaves or () if name.startswith("sd")}
     groups = defaultdict[str, list[str]](list)
     for device, wwid in paths.items():
         groups[wwid].append(device)
@@ -115,7 +118,8 @@ class Inquirer:
 
     async def asked(self, facts: NodeFacts) -> NodeFacts:
         """Return the facts with the answers of all running SCSI paths. Those that gave none are unexamined."""
-        paths = {disk.device: disk.map for disk in facts.disks or () if disk.map and disk.device.startswith("sd")}
+        scsi_disks = (disk for disk in facts.disks or () if disk.device.startswith("sd"))
+        paths = {disk.device: disk.map for disk in scsi_disks if disk.map}
         self._renew_layout()
         targets = await asyncio.to_thread(self._running, paths)
         replies = await self._round(targets, paths, {map_.wwid: map_.device or "" for map_ in facts.maps or ()})

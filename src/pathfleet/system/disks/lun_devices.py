@@ -125,13 +125,12 @@ class Lun:
         """Return udev's names in /dev/disk for these devices and their partitions."""
         stacks = Stacks(self._sysfs, {})
         parts = [part for device in devices for part in stacks.parts(device)]
-        above = (
-            layer
-            for part in parts
-            for layer in stacks.above(part)
-            if layer.is_partition or _kind(layer) == "partition"
-        )
-        names, found = {layer.name for layer in (*parts, *above)}, []
+        names = {part.name for part in parts}
+        for part in parts:
+            names.update(
+                layer.name for layer in stacks.above(part) if layer.is_partition or _kind(layer) == "partition"
+            )
+        found = []
         for link in self._dev.glob("disk/by-*/*"):
             with contextlib.suppress(OSError):  # udev has just removed it
                 if link.readlink().name in names:

@@ -85,12 +85,10 @@ class UnmappedDisks:
             if name.startswith("nvme") and "c" in name:
                 yield Unmapped(name, port, omitted=NAMESPACES)
             elif disk := self._in_use(name, port, reader, is_sure=trouble is None):
-                was = last.get(name, disk)
-                yield replace(disk, port=was.port) if port.initiator is None and was.wwid == disk.wwid else disk
-        orphans = (
-            {*self._orphans(names, mounts), *(pool.name for pool in reader.pools.troubled())} if removed else set()
-        )
-        yield from (disk for disk in removed if orphans.intersection(disk.users))
+                yield _with_last_port(disk, last.get(name, disk))
+        if removed:
+            orphans = {*self._orphans(names, mounts), *(pool.name for pool in reader.pools.troubled())}
+            yield from (disk for disk in removed if orphans.intersection(disk.users))
 
     def _orphans(self, devices: Iterable[str], mounts: Mounts) -> Iterator[str]:
         """Yield the mount points and devices that stay after the kernel removed a disk below them."""
@@ -137,3 +135,10 @@ class UnmappedDisks:
         grew = now if before.sectors is not None and sectors > before.sectors else before.grew
         self._writes[name] = _Writes(sectors, grew)
         return now - grew < _WRITTEN_SECONDS
+
+
+def _with_last_port(disk: Unmapped, last: Unmapped) -> Unmapped:
+    """Return a disk with its last port, if sysfs no longer shows the port and the disk still has the same LUN."""
+    if disk.port.initiator is None and last.wwid == disk.wwid:
+        return replace(disk, port=last.port)
+    return disk

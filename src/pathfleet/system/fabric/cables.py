@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from typing import Final
 
@@ -24,6 +24,7 @@ _DATAPATH: Final = "ovs-system"
 _ETHERNET: Final = "1"
 
 _Names = tuple[str, ...]
+_Cables = tuple[PhysicalPort, ...]
 
 
 class Flow(Struct, frozen=True):
@@ -78,14 +79,7 @@ class Cables:
         own = self._interfaces.get(address)
         if own is None or port.link == DOWN:  # an interface that is down loses its routes
             return port
-        sure, possible = defaultdict[str, set[str]](set), set[str]()
-        for flow in flows:
-            if (exits := self._exits.get((address, flow))) is None:
-                exits = self._exits[address, flow] = self._exits_of(address, own.name, flow)
-            if len(exits) != 1:
-                possible.update(exits or ("",))
-            elif exits[0] not in (own.name, _LOOPBACK):
-                sure[exits[0]].add(flow.portal)
+        sure, possible = self._other_exits(address, own.name, flows)
         if not (sure or possible):
             return port
         if not port.physical:  # such as an address on `lo`, whose routes change with the links
@@ -96,12 +90,23 @@ class Cables:
             for name in sorted(sure)[:INITIATORS]
             if others[name][0] != port.physical
         )
-        unsure = [
-            physical or among or () for name, (physical, among) in others.items() if name in possible or not physical
-        ]
-        further = tuple(dict.fromkeys(one for each in unsure for one in each if one not in port.physical))
-        is_any = not all(unsure) or len(further) > INITIATORS
-        return replace(port, detours=detours or None, among=() if is_any else further or None)
+        return replace(port, detours=detours or None, among=_possible_cables(others, possible, port.physical))
+
+    def _other_exits(self, address: str, own: str, flows: set[Flow]) -> tuple[dict[str, set[str]], set[str]]:
+        """Return the portals that surely leave through each other interface, and the interfaces that others may take.
+
+        An empty name stands for any interface.
+        """
+        sure = defaultdict[str, set[str]](set)
+        possible = set[str]()
+        for flow in flows:
+            if (exits := self._exits.get((address, flow))) is None:
+                exits = self._exits[address, flow] = self._exits_of(address, own, flow)
+            if len(exits) != 1:
+                possible.update(exits or ("",))
+            elif exits[0] not in (own, _LOOPBACK):
+                sure[exits[0]].add(flow.portal)
+        return sure, possible
 
     def relinked(self, physical: tuple[PhysicalPort, ...]) -> tuple[PhysicalPort, ...]:
         """Return interfaces with their present link."""
@@ -183,3 +188,20 @@ def _is_in(address: str, network: str) -> bool:
     with suppress(ValueError):
         return ipaddress.ip_address(address) in ipaddress.ip_network(network)
     return False
+
+
+def _possible_cables(
+    exits: Mapping[str, tuple[_Cables, _Cables | None]], possible: set[str], own: _Cables
+) -> _Cables | None:
+    """Return the further cables that traffic through these interfaces may take: empty for any, None for none."""
+    further = dict[PhysicalPort, None]()
+    for name, (physical, among) in exits.items():
+        if physical and name not in possible:
+            continue  # its cables are certain
+        cables = physical or among
+        if not cables:
+            return ()
+        further |= {cable: None for cable in cables if cable not in own}
+    if len(further) > INITIATORS:
+        return ()
+    return tuple(further) or None

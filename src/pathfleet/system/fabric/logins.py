@@ -26,8 +26,10 @@ def with_pathless(facts: NodeFacts, sysfs: Sysfs, interfaces: Mapping[str, Inter
 def _sessions(sysfs: Sysfs) -> Iterator[Session]:
     """Yield the iSCSI sessions without a disk, if the place of each disk is known."""
     disks = sysfs.names("block")
-    names = {*(sysfs.names("class/iscsi_session") or ())} if disks is not None else set()
-    for parent in (sysfs.parent_of(disk) for disk in disks or () if names and disk.startswith("sd")):
+    if disks is None:
+        return
+    names = {*(sysfs.names("class/iscsi_session") or ())}
+    for parent in (sysfs.parent_of(disk) for disk in disks if names and disk.startswith("sd")):
         if parent is None:
             return
         names.discard(parent[1])
@@ -41,15 +43,21 @@ def _sessions(sysfs: Sysfs) -> Iterator[Session]:
         )
 
 
-def _controllers(sysfs: Sysfs, facts: NodeFacts) -> Iterator[Session]:
-    """Yield the live I/O controllers of fabrics without a namespace."""
+def _without_namespace(sysfs: Sysfs, facts: NodeFacts) -> set[str]:
+    """Return the names of the NVMe controllers that have no namespace."""
     names = {*(sysfs.names("class/nvme") or ())}
     names -= {controller.name for subsystem in facts.subsystems for controller in subsystem.controllers}
     # without the kernel's multipath, a disk has the number of its controller
     names -= {disk.rpartition("n")[0] for map_ in facts.maps or () for disk in map_.slaves}
-    for disk in (disk for disk in sysfs.names("block") or () if names and re.fullmatch(r"nvme\d+n\d+", disk)):
-        names.difference_update((sysfs.real_path(f"block/{disk}") or "").split("/"))
-    for name in names:
+    for disk in sysfs.names("block") or ():
+        if names and re.fullmatch(r"nvme\d+n\d+", disk):
+            names.difference_update((sysfs.real_path(f"block/{disk}") or "").split("/"))
+    return names
+
+
+def _controllers(sysfs: Sysfs, facts: NodeFacts) -> Iterator[Session]:
+    """Yield the live I/O controllers of fabrics without a namespace."""
+    for name in _without_namespace(sysfs, facts):
         state, kind, transport, nqn, address = (
             sysfs.attribute("nvme", name, key) or ""
             for key in ("state", "cntrltype", "transport", "subsysnqn", "address")

@@ -30,7 +30,7 @@ from pathfleet.core.maps.nvme import (
     SubsystemFacts,
 )
 from pathfleet.core.maps.ports import Port
-from pathfleet.system.fabric.ports import completed, nvme_port
+from pathfleet.system.fabric.ports import completed, nvme_fields, nvme_port
 from pathfleet.system.maps.sysfs import Sysfs, cleaned
 
 #: Paths, and sizes and WWIDs, are read again after one second for this many paths, but within these times.
@@ -111,23 +111,30 @@ class Namespaces:
             return _UNREADABLE
         self._follow({name: self._sysfs.attribute("nvme", name, "state") for name in names or ()}, now)
         before = self._listed, self._heads, self._holding, self._left, self._pathless or {}
-        pause = sum(len(each.paths) for each in self._listed.values()) // _PATHS_A_SECOND
-        if now - self._paths_at >= min(pause, _PATHS_SECONDS):
-            self._paths_at = now
-            listed = {name: found for name in self._states if (found := self._controller(name))}
-            self._listed = self._listed if listed == self._listed else listed
-        if self._listed is not before[0] or now - self._heads_at >= min(pause, _HEADS_SECONDS):
-            self._heads_at = now
-            heads = self._by_head()
-            if self._listed is not before[0] or self._pathless != {}:
-                self._pathless = dict(self._without_paths(heads))
-            self._heads = {name: self._head(name, heads.get(name, {})) for name in (*heads, *self._pathless)}
+        self._read_paths_and_heads(now)
         self._holding = {name: word for name, each in self._listed.items() if (word := self._holds(each, now))}
         live = {listed.controller.association.nqn for listed in self._listed.values() if listed.state == LIVE}
         self._left = {name: self._seconds_left(listed, live, now) for name, listed in self._listed.items()}
         if before != (self._listed, self._heads, self._holding, self._left, self._pathless or {}):
             self._reading = self._assembled()
         return self._reading
+
+    def _read_paths_and_heads(self, now: float) -> None:
+        """Read the controllers with their paths, and the disks, if they are due. More paths make the pauses longer."""
+        before = self._listed
+        pause_seconds = sum(len(listed.paths) for listed in before.values()) // _PATHS_A_SECOND
+        if now - self._paths_at >= min(pause_seconds, _PATHS_SECONDS):
+            self._paths_at = now
+            current = {name: listed for name in self._states if (listed := self._controller(name))}
+            if current != before:
+                self._listed = current
+        have_paths_changed = self._listed is not before
+        if have_paths_changed or now - self._heads_at >= min(pause_seconds, _HEADS_SECONDS):
+            self._heads_at = now
+            heads = self._by_head()
+            if have_paths_changed or self._pathless != {}:
+                self._pathless = dict(self._without_paths(heads))
+            self._heads = {name: self._head(name, heads.get(name, {})) for name in (*heads, *self._pathless)}
 
     def subsystems(self) -> frozenset[str | None]:
         """Return the NQNs of all subsystems, with None for one that cannot be read."""
@@ -160,8 +167,10 @@ class Namespaces:
         Each new value is a new reading, so it falls in steps, and only in a subsystem that is not `live`.
         """
         of = listed.controller
+        if listed.state == LIVE:
+            return math.inf
         if listed.state != CONNECTING:
-            return math.inf if listed.state == LIVE else None if of.name in self._holding else 0
+            return None if of.name in self._holding else 0
         timers = (
             of.fast_io_fail_tmo,
             of.ctrl_loss_tmo,
@@ -192,7 +201,7 @@ class Namespaces:
         is_local = transport == "pcie" or (not transport and address and "=" not in address)
         if is_local or text("cntrltype") == "discovery" or (nqn := text("subsysnqn")) == _DISCOVERY:
             return None
-        fields = dict(field.strip().partition("=")[::2] for field in address.split(","))
+        fields = nvme_fields(address)
         ends = [fields.get(key, "") for key in ("traddr", "trsvcid", "host_traddr", "host_iface")]
         association = Association(transport, nqn, *[*ends, text("hostnqn"), text("hostid")])
         port, before = nvme_port(transport, address), self._listed.get(name)
@@ -200,11 +209,7 @@ class Namespaces:
             port = self._sysfs.nvme_ports(f"class/nvme/{name}")
         if before and before.controller.association == association:
             port = completed(port, before.port)  # `src_addr` is missing while the controller reconnects
-        entries = self._sysfs.names(f"class/nvme/{name}")
-        if entries is None:
-            entries = tuple(each for each in self._sysfs.names("block") or () if f"c{name[4:]}n" in each)
-        known = before.paths if before else {}
-        paths = self._ana_states(name, [each for each in entries if each in known or PATH_NAME.fullmatch(each)])
+        paths = self._ana_states(name, self._path_names(name, before.paths if before else ()))
         subsystem = PATH_NAME.sub(r"nvme-subsys\1", next(iter(paths), ""))
         timeouts = text("ctrl_loss_tmo") or None, text("fast_io_fail_tmo") or None
         return _Listed(
@@ -215,6 +220,13 @@ class Namespaces:
             self._sysfs.attribute("nvme-subsystem", subsystem, "iopolicy"),
             paths,
         )
+
+    def _path_names(self, controller: str, known: Container[str]) -> list[str]:
+        """Return the paths of a controller, from the block devices if its own directory cannot be listed."""
+        entries = self._sysfs.names(f"class/nvme/{controller}")
+        if entries is None:
+            entries = tuple(name for name in self._sysfs.names("block") or () if f"c{controller[4:]}n" in name)
+        return [name for name in entries if name in known or PATH_NAME.fullmatch(name)]
 
     def _ana_states(self, controller: str, paths: Sequence[str]) -> dict[str, str | None]:
         directory = f"class/nvme/{controller}"
@@ -267,11 +279,10 @@ class Namespaces:
             model = next(iter(paths.values())).model
             namespaces.append(self._namespace(name, paths, shared.setdefault(subsystem, subsystem), model))
         namespaces += [self._namespace(name, {}, *of) for name, of in (self._pathless or {}).items()]
-        facts = Facts(
-            sizes={name: head.size for name, head in self._heads.items() if head.size is not None},
-            ports={path: each.port for each in self._listed.values() for path in each.paths},
-            holds={lun.uuid: self._hold(lun) for lun in namespaces if not any(map(usable, lun.paths))},
-        )
+        sizes = {name: head.size for name, head in self._heads.items() if head.size is not None}
+        ports = {path: listed.port for listed in self._listed.values() for path in listed.paths}
+        holds = {lun.uuid: self._hold(lun) for lun in namespaces if not any(map(usable, lun.paths))}
+        facts = Facts(sizes=sizes, ports=ports, holds=holds)
         return Reading(tuple(namespaces), facts, tuple(each.controller for each in self._listed.values()))
 
     def _namespace(self, name: str, paths: Mapping[str, _Listed], subsystem: Subsystem, model: str) -> Namespace:
@@ -314,20 +325,18 @@ def subsystems(sysfs: Sysfs, known: Sequence[Namespace] | None = None) -> tuple[
         # the fifth field counts writes (the kernel's Documentation/block/stat.rst)
         return any(map(_number, (sysfs.text(f"block/{device}/stat") or "").split()[4:5]))
 
-    found = defaultdict[Subsystem, list[Namespace]](list)
+    by_subsystem = defaultdict[Subsystem, list[Namespace]](list)
     for namespace in Namespaces(sysfs).read().namespaces if known is None else known:
-        found[namespace.subsystem].append(namespace)
-    return tuple(
-        SubsystemFacts(
-            of.nqn,
-            of.iopolicy,
-            of.controllers,
-            tuple(each.uuid for each in namespaces),
-            tuple(each.uuid for each in namespaces if any(is_written(path.dev) for path in each.paths)),
-            tuple(each.uuid for each in namespaces if not any(map(usable, each.paths))),
+        by_subsystem[namespace.subsystem].append(namespace)
+    facts = []
+    for subsystem, namespaces in by_subsystem.items():
+        wwids = tuple(lun.uuid for lun in namespaces)
+        written = tuple(lun.uuid for lun in namespaces if any(is_written(path.dev) for path in lun.paths))
+        unusable = tuple(lun.uuid for lun in namespaces if not any(map(usable, lun.paths)))
+        facts.append(
+            SubsystemFacts(subsystem.nqn, subsystem.iopolicy, subsystem.controllers, wwids, written, unusable)
         )
-        for of, namespaces in found.items()
-    )
+    return tuple(facts)
 
 
 def dev_loss_tmo(sysfs: Sysfs, port: Port) -> str | None:

@@ -98,13 +98,14 @@ def _sas_port(sysfs: Sysfs, port: NodePort) -> NodePort:
 def _nic(sysfs: Sysfs, name: str) -> PortHardware:
     directory = f"class/net/{name}"
     counters = {counter: _number(sysfs, f"{directory}/statistics/{counter}") for counter in _NIC_ERRORS}
+    errors = {counter: value for counter, value in counters.items() if value is not None}
     driver = sysfs.real_path(f"{directory}/device/driver")
     return PortHardware(
         model=_pci_model(sysfs, directory),
         firmware=_nic_firmware(sysfs, name),
         driver=driver and Path(driver).name,
         speed_mbit=_number(sysfs, f"{directory}/speed") or None,
-        errors={counter: value for counter, value in counters.items() if value is not None} or None,
+        errors=errors or None,
         above=_above(sysfs, name),
         bond_state=sysfs.text(f"{directory}/bonding_slave/state"),
     )

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Final
@@ -16,7 +16,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.config import reservations
-from pathfleet.core.facts.node_facts import ConfFile, NodeFacts, Unexamined
+from pathfleet.core.facts.node_facts import ConfFile, MapFacts, NodeFacts, Unexamined
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
@@ -290,12 +290,8 @@ def _why_lvm_would_hang(facts: NodeFacts, sysfs: Sysfs) -> str | None:
     if any(map_.listed is None for map_ in facts.maps):
         return "multipathd does not respond, and LVM would hang on a map without a usable path"
     states = {disk.device: sysfs.text(f"block/{disk.device}/device/state") for disk in facts.disks or ()}
-    waiting = [
-        map_.wwid
-        for map_ in facts.maps
-        if not (map_.paths_active if map_.listed else any(states.get(each) in _WORKING for each in map_.slaves))
-    ]
-    waiting += [wwid for each in facts.subsystems for wwid in each.unusable]
+    waiting = [map_.wwid for map_ in facts.maps if not _has_usable_path(map_, states)]
+    waiting += [wwid for subsystem in facts.subsystems for wwid in subsystem.unusable]
     if waiting:
         return f"LVM would hang because {', '.join(waiting[:3])} has no usable path"
     if rejecting := [map_.wwid for map_ in facts.maps if map_.lower_limits]:
@@ -303,6 +299,13 @@ def _why_lvm_would_hang(facts: NodeFacts, sysfs: Sysfs) -> str | None:
     held = [map_.wwid for map_ in facts.maps if "suspended" in map_.flags]
     held += [device for device, state in states.items() if state in _HOLDING]
     return f"LVM would hang because {', '.join(held[:3])} holds all I/O" if held else None
+
+
+def _has_usable_path(map_: MapFacts, disk_states: Mapping[str, str | None]) -> bool:
+    """Return whether a map has a usable path. If multipathd does not list the map, the states of its disks decide."""
+    if map_.listed:
+        return bool(map_.paths_active)
+    return any(disk_states.get(disk) in _WORKING for disk in map_.slaves)
 
 
 def with_files(outputs: Outputs, main: Path, directory: Path) -> Outputs:

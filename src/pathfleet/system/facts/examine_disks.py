@@ -62,7 +62,8 @@ def disks_by_lun(sysfs: Sysfs, paths: Container[str] = ()) -> dict[str, tuple[st
 def without_maps(root: Path, maps: Mapping[str, MapDevice]) -> tuple[tuple[str, ...], tuple[Disk, ...]]:
     """Return the WWIDs of all LUNs with a disk, and the disks of those without one of `maps`. Reads only these."""
     sysfs = Sysfs(root)
-    luns = disks_by_lun(sysfs, {name for map_ in maps.values() for name in map_.slaves or ()}) or {}
+    paths = {name for map_ in maps.values() for name in map_.slaves or ()}
+    luns = disks_by_lun(sysfs, paths) or {}
     reader = DiskReader(sysfs, mounts_below(root.parent)[0], sysfs.names("block") or ())
     bare = sorted((name, wwid) for wwid, names in luns.items() if wwid not in maps for name in names)
     return tuple(luns), tuple(reader.disk(name, wwid) for name, wwid in bare)
@@ -146,20 +147,19 @@ class DiskReader:
         with_texts: bool = True,
     ) -> Disk:
         """Return a disk with what uses it or its partitions. `with_texts`: also its vendor, product and serial."""
-        parts, device = self.stacks.parts(name), f"block/{name}/device"
-        above = frozenset(each for part in parts for each in self.stacks.above(part, 1) if not each.is_partition)
-        if above not in self._holders:
-            ordered = sorted(above, key=lambda each: each.name)
-            self._holders[above] = tuple(Holder(each.name, each.mapped, each.uuid) for each in ordered)
+        parts = self.stacks.parts(name)
+        device = f"block/{name}/device"
+        above = frozenset(layer for part in parts for layer in self.stacks.above(part, 1) if not layer.is_partition)
         vendor = product = serial = None
         if with_texts:
             vendor, product, page = self._sysfs.contents(device, ("vendor", "model", "vpd_pg80"))
             serial = self._sysfs.content(f"{device}/serial") if page is None else page[_PAGE_HEADER_BYTES:]
-        if wwid and map_ and wwid != map_:
-            # of several names of one type, the kernel takes the last and udev the first
-            names = designators(self._sysfs.content(f"{device}/vpd_pg83") or b"")
-            wwid = map_ if wwid in names and map_ in names and type_of(wwid) == type_of(map_) else wwid
+        if wwid and map_ and wwid != map_ and self._are_names_of_one_lun(device, wwid, map_):
+            wwid = map_
+        holders = self._holders_of(above)
         is_path = map_ or any((layer.uuid or "").startswith("mpath-") for layer in above)
+        if not is_path:
+            holders += self.pools.holders(parts)
         return Disk(
             name,
             wwid,
@@ -170,9 +170,20 @@ class DiskReader:
             self._text(serial),
             target,
             tuple(part.name for part in parts[1:]),
-            self._holders[above] + (() if is_path else self.pools.holders(parts)),
+            holders,
             tuple(dict.fromkeys(place for part in parts for place in self.stacks.mounts(part))),
         )
+
+    def _holders_of(self, above: frozenset[Layer]) -> tuple[Holder, ...]:
+        if above not in self._holders:
+            ordered = sorted(above, key=lambda layer: layer.name)
+            self._holders[above] = tuple(Holder(layer.name, layer.mapped, layer.uuid) for layer in ordered)
+        return self._holders[above]
+
+    def _are_names_of_one_lun(self, device: str, wwid: str, other: str) -> bool:
+        """Return whether a disk has both names. Of those of one type, the kernel takes the last, udev the first."""
+        names = designators(self._sysfs.content(f"{device}/vpd_pg83") or b"")
+        return wwid in names and other in names and type_of(wwid) == type_of(other)
 
     def troubles(self, why_no_mounts: str | None) -> tuple[str, ...]:
         """Return why the disks that were read can have unknown users."""

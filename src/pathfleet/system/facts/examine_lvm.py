@@ -55,20 +55,32 @@ def physical_volumes(facts: NodeFacts, sysfs: Sysfs) -> dict[str, str]:
     The records of udev lack a volume that another node has created since, so an active logical volume
     and LVM's view count too. These give no UUID, so that one is only there if udev can tell when it goes.
     """
+    scanned = {device.device: device.pv for device in facts.lvm.devices} if facts.lvm else {}
+    uuids: dict[str, str] = {}
+    for name, wwid in _lun_devices(facts).items():
+        record = udev.record(sysfs, f"block/{name}")
+        uuid = record.get("ID_FS_TYPE") == "LVM2_member" and record.get("ID_FS_UUID_ENC", record.get("ID_FS_UUID"))
+        if not wwid:
+            continue
+        if uuid:
+            uuids[wwid] = uuid
+        elif scanned.get(name) or _has_active_volume(sysfs, name):
+            uuids.setdefault(wwid, "")
+    return uuids
+
+
+def _lun_devices(facts: NodeFacts) -> dict[str, str | None]:
+    """Return the WWID of each map, each namespace, and each disk of a LUN that has several but no map."""
     bare = [disk for disk in facts.disks or () if not disk.map]
     how_often = Counter(disk.wwid for disk in bare)
     namespaces = {wwid for subsystem in facts.subsystems for wwid in subsystem.namespaces}
     luns = {disk.device: disk.wwid for disk in bare if how_often[disk.wwid] > 1 or disk.wwid in namespaces}
-    luns |= {map_.device: map_.wwid for map_ in facts.maps or () if map_.device}
-    scanned = {device.device: device.pv for device in facts.lvm.devices} if facts.lvm else {}
-    found: dict[str, str] = {}
-    for name, wwid in luns.items():
-        record = udev.record(sysfs, f"block/{name}")
-        probed = record.get("ID_FS_TYPE") == "LVM2_member" and record.get("ID_FS_UUID_ENC", record.get("ID_FS_UUID"))
-        holders = (sysfs.map_uuid(holder) or "" for holder in sysfs.names(f"block/{name}/holders") or ())
-        if wwid and (probed or scanned.get(name) or any(holder.startswith("LVM-") for holder in holders)):
-            found[wwid] = probed or found.get(wwid, "")
-    return found
+    return luns | {map_.device: map_.wwid for map_ in facts.maps or () if map_.device}
+
+
+def _has_active_volume(sysfs: Sysfs, device: str) -> bool:
+    holders = sysfs.names(f"block/{device}/holders") or ()
+    return any((sysfs.map_uuid(holder) or "").startswith("LVM-") for holder in holders)
 
 
 async def view(
@@ -103,12 +115,12 @@ async def view(
 async def _devices(run: Runner, program: str) -> tuple[LvmDevice, ...]:
     fields = "pv_name,pv_uuid,vg_name,pv_duplicate"
     ended = await _ask(run, program, "pvs", "--all", *_REPORT, "-o", fields)
+    rows = (row for row in _rows(ended, "pv", fields) if row["pv_name"].startswith("/dev/"))
     return tuple(
         LvmDevice(
             _kernel_name(row["pv_name"]), row["pv_uuid"] or None, row["vg_name"] or None, row["pv_duplicate"] == "1"
         )
-        for row in _rows(ended, "pv", fields)
-        if row["pv_name"].startswith("/dev/")
+        for row in rows
     )
 
 
@@ -215,6 +227,8 @@ def _backup(text: str, wwid_of: Mapping[str, str]) -> GroupBackup | None:
     header, _, rest = text.partition("\n\tphysical_volumes {")
     section, end, _ = rest.partition("\n\t}")
     time, uuids = _TIME.search(header), _UUID.findall(section)
-    if not (time and end and uuids) or any(uuid not in wwid_of for uuid in uuids):
+    if not (time and end and uuids):
         return None
+    if any(uuid not in wwid_of for uuid in uuids):
+        return None  # the group is not only on LUNs
     return GroupBackup(int(time[1]), tuple(sorted(wwid_of[uuid] for uuid in uuids)))

@@ -5,7 +5,7 @@ Synchronous, and reads nothing but the given sysfs.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Container, Iterable, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -75,22 +75,21 @@ def facts_of(
 
     `kernel`: the result of `sysfs.multipath_maps`, if the caller has just read it.
     """
-    listed, kernel = outputs.maps or (), kernel or sysfs.multipath_maps()
+    listed = outputs.maps or ()
+    kernel = kernel or sysfs.multipath_maps()
+    mounts, why_mounts_unknown = outputs.mounts
     maps, targets, transports, short = _maps_and_ports(sysfs, outputs.maps, kernel)
     disks, troubles = examine_disks.in_sysfs(sysfs, kernel or {}, targets, outputs.mounts)
-    named, unnamed = examine_disks.for_multipath(sysfs, disks or (), transports, outputs.mounts[0])
+    named, unnamed = examine_disks.for_multipath(sysfs, disks or (), transports, mounts)
     disks = disks and named
-    command_line = outputs.boot.texts.get("/proc/cmdline", "").split() if outputs.boot else []
     namespaces = nvme.Namespaces(sysfs).read().namespaces
-    latent = failover.read(sysfs, (*listed, *namespaces), outputs.failover, outputs.boot.units if outputs.boot else {})
-    unexamined = (
-        *outputs.unexamined,
-        *(Unexamined("disks", why, kind=Unread.DISKS) for why in troubles),
-        *(Unexamined(what, why, counts=False, kind=Unread.OTHER) for what, why in latent.unread),
-    )
-    if unsure := Pools(sysfs).unsure(disks or (), maps or ()):
-        why = f"only `zpool status` shows whether a pool uses {first_few(unsure, 4)}"
-        unexamined += (Unexamined("ZFS", why, counts=False, kind=Unread.ZFS),)
+    luns = (*listed, *namespaces)
+    latent = failover.read(sysfs, luns, outputs.failover, outputs.boot.units if outputs.boot else {})
+    unsure_disks = Pools(sysfs).unsure(disks or (), maps or ())
+    unexamined = (*outputs.unexamined, *_gaps(troubles, latent.unread, unsure_disks))
+    non_optimized = sorted(lun.uuid for lun in luns if _is_non_optimized(lun, sysfs, outputs.shown))
+    settings = effective.of_maps(listed, outputs.effective or "", outputs.shown, (file.text for file in outputs.files))
+    files = tuple(replace(file, text=without_keys(file.text)) for file in outputs.files)
     facts = NodeFacts(
         node,
         time,
@@ -100,35 +99,53 @@ def facts_of(
         maps,
         disks,
         outputs.lvm,
-        tuple(replace(file, text=without_keys(file.text)) for file in outputs.files),
+        files,
         outputs.wwids,
         outputs.effective and without_keys(outputs.effective),
-        tuple(replace(each, node=node) for each in unexamined),
+        tuple(replace(gap, node=node) for gap in unexamined),
         key_checksums=reservations.checksums(reservation_keys(outputs), outputs.prkeys),
         subsystems=nvme.subsystems(sysfs, namespaces),
-        settings=effective.of_maps(
-            listed, outputs.effective or "", outputs.shown, (file.text for file in outputs.files)
-        ),
-        non_optimized=tuple(
-            sorted(lun.uuid for lun in (*listed, *namespaces) if _is_non_optimized(lun, sysfs, outputs.shown))
-        ),
+        settings=settings,
+        non_optimized=tuple(non_optimized),
         initiator_names=_initiator_names(sysfs),
-        dead_disks=dead_disks(sysfs, {*outputs.earlier_devices, *(sysfs.names("block") or ())}, outputs.mounts[0]),
+        dead_disks=dead_disks(sysfs, {*outputs.earlier_devices, *(sysfs.names("block") or ())}, mounts),
         failover=latent,
         unnamed_disks=unnamed,
-        nompath=next((word for word in NOMPATH if word in command_line), ""),
+        nompath=_nompath(outputs.boot),
         unscanned=short,
         distribution=outputs.distribution,
         lacks_iscsid=Iscsid(sysfs).is_missing(),
     )
-    mounts, why_mounts_unknown = outputs.mounts
     if not why_mounts_unknown:
-        luns = {map_.device: map_.wwid for map_ in maps or () if map_.device}
-        luns |= {namespace.sysfs: namespace.uuid for namespace in namespaces if namespace.sysfs}
-        facts = replace(facts, guest_groups=guest_groups(sysfs, luns, mounts, outputs.guest_disks))
+        wwids = _wwids_by_device(maps or (), namespaces)
+        facts = replace(facts, guest_groups=guest_groups(sysfs, wwids, mounts, outputs.guest_disks))
     facts = with_disagreements(facts, sysfs, listed)
-    facts = with_boot(facts, sysfs, outputs.boot, outputs.mounts[0], namespaces)
+    facts = with_boot(facts, sysfs, outputs.boot, mounts, namespaces)
     return with_pathless(facts, sysfs, outputs.failover.interfaces)
+
+
+def _gaps(
+    disk_troubles: Iterable[str], unread_settings: Iterable[tuple[str, str]], maybe_in_pool: Sequence[str]
+) -> Iterator[Unexamined]:
+    """Yield the parts that sysfs did not show."""
+    for why in disk_troubles:
+        yield Unexamined("disks", why, kind=Unread.DISKS)
+    for what, why in unread_settings:
+        yield Unexamined(what, why, counts=False, kind=Unread.OTHER)
+    if maybe_in_pool:
+        why = f"only `zpool status` shows whether a pool uses {first_few(maybe_in_pool, 4)}"
+        yield Unexamined("ZFS", why, counts=False, kind=Unread.ZFS)
+
+
+def _nompath(boot: BootFiles | None) -> str:
+    """Return the word on the kernel's command line that turns multipath off, empty if it has none."""
+    command_line = boot.texts.get("/proc/cmdline", "").split() if boot else []
+    return next((word for word in NOMPATH if word in command_line), "")
+
+
+def _wwids_by_device(maps: Iterable[MapFacts], namespaces: Iterable[Map]) -> dict[str, str]:
+    wwids = {map_.device: map_.wwid for map_ in maps if map_.device}
+    return wwids | {namespace.sysfs: namespace.uuid for namespace in namespaces if namespace.sysfs}
 
 
 def reservation_keys(outputs: Outputs) -> Mapping[str, str]:
@@ -179,26 +196,28 @@ def _maps(
 def _listed(map_: Map, facts: Facts, device: MapDevice | None, shared: Container[object]) -> MapFacts:
     verdict = judge(map_, facts)
     queues = map_.queueing == "on" or (map_.queueing in ("-", "") and "queue_if_no_path" in map_.features)
-    # a listing alone shows the kernel's table, too
-    slaves = device.slaves if device else None
     model = map_.vendor, map_.product
     paths = _paths(map_)
+    slaves = device.slaves if device else None
+    if slaves is None:  # a listing alone shows the kernel's table, too
+        slaves = tuple(path.dev for path in paths if path.dev.isalnum())
     # the kernel turns queueing off while a map is suspended
     shows_queueing = map_.features != "" and map_.dm_st != "suspend" and verdict.active > 0
     lacks_retries = shows_queueing and map_.queueing == "-" and not queues
     is_alone = len(paths) == 1 and model not in shared
+    is_local_disk = is_alone and is_local(facts.ports.get(paths[0].dev, Port()).transport, *model)
     return MapFacts(
         map_.uuid,
         map_.name or map_.uuid,
         map_.sysfs or None,
         verdict.size,
-        tuple(path.dev for path in paths if path.dev.isalnum()) if slaves is None else slaves,
+        slaves,
         True,
         verdict.active,
         verdict.total,
         tuple(flag.value for flag in flags(verdict, facts)),
         queues,
-        is_local=is_alone and is_local(facts.ports.get(paths[0].dev, Port()).transport, *model),
+        is_local=is_local_disk,
         lacks_retries=lacks_retries,
     )
 

@@ -59,7 +59,9 @@ class _Reader:
         for lun in self._luns:
             models[lun.vend, lun.prod].append(lun)
         for name, row in REQUIREMENTS.items():
-            own = (lun for of in models.values() if row.file and row.is_for(model_of(of[0])) for lun in of)
+            if not row.file:
+                continue
+            own = (lun for alike in models.values() if row.is_for(model_of(alike[0])) for lun in alike)
             files = {row.file.replace("DEV", device) for lun in own for device in _devices(lun)}
             if values := [value for file in files if (value := number(self._sysfs.text(file))) is not None]:
                 yield name, min(values)
@@ -68,32 +70,43 @@ class _Reader:
 
     def sbd(self) -> list[LongPause]:
         """Return the pauses for which a running SBD resets the node (`inquisitor_child` in sbd-inquisitor.c)."""
-
-        def setting(key: str) -> str:
-            return ["", *values_in(self._texts, "/etc/*/sbd", key)][-1]
-
         if "/run/sbd.pid" not in self._texts or not self._is_readable("/etc/*/sbd", "the timeout of SBD"):
             return []
         names = sbd_devices(self._texts)
-        # each -P toggles the integration, and outranks the variable
-        toggles = sum(each.count("P") for each in setting("SBD_OPTS").split() if re.fullmatch(r"-[PWvcT]+", each))
-        is_on = (setting("SBD_PACEMAKER") or "yes").lower() in ("yes", "y", "true", "on", "1")
-        luns = [lun for name in names if (lun := self._named(name)) and _devices(lun)[1:]]
-        if (toggles % 2 if toggles else is_on) or not luns:
+        luns = [lun for name in names if (lun := self._named(name)) and len(_devices(lun)) > 1]
+        if self._has_pacemaker_integration() or not luns:
             return []
-        timeout = self._watchdog(setting("SBD_WATCHDOG_DEV") or "/dev/watchdog")
+        timeout = self._watchdog(self._sbd_setting("SBD_WATCHDOG_DEV") or "/dev/watchdog")
         if timeout is None:
             self.unread.append(("the timeout of SBD", "/sys/class/watchdog does not show it"))
             return []
-        # the paths through one port of the node fail together
-        together = defaultdict[str | None, dict[int, LongPause]](dict)
+        needed = len(names) // 2 + 1 if len(names) > 2 else 1
+        fatal = list[LongPause]()
+        for pauses in self._sbd_pauses_by_port(luns, timeout):
+            if len(names) - len(pauses) < needed:
+                fatal += pauses.values()
+        fatal.sort(key=lambda pause: (pause.seconds, pause.wwid))
+        longest_by_lun = {pause.wwid: pause for pause in fatal}
+        return list(longest_by_lun.values())
+
+    def _sbd_setting(self, key: str) -> str:
+        return ["", *values_in(self._texts, "/etc/*/sbd", key)][-1]
+
+    def _has_pacemaker_integration(self) -> bool:
+        """Return whether SBD watches Pacemaker. Each option -P toggles that, and outranks the variable."""
+        options = self._sbd_setting("SBD_OPTS").split()
+        if toggles := sum(option.count("P") for option in options if re.fullmatch(r"-[PWvcT]+", option)):
+            return toggles % 2 == 1
+        return (self._sbd_setting("SBD_PACEMAKER") or "yes").lower() in ("yes", "y", "true", "on", "1")
+
+    def _sbd_pauses_by_port(self, luns: Sequence[Map], timeout: int) -> list[dict[int, LongPause]]:
+        """Return for each port of the node, whose paths fail together, the long pauses by the place of their LUN."""
+        by_port = defaultdict[str | None, dict[int, LongPause]](dict)
         for place, lun in enumerate(luns):
             for device, seconds in self._pauses(lun, "SBD"):
                 if seconds > timeout + SBD_SLACK and (port := self._sysfs.port(device)):
-                    together[port.initiator][place] = LongPause(SBD, lun.uuid, seconds, timeout)
-        needed = len(names) // 2 + 1 if len(names) > 2 else 1
-        fatal = (each for of in together.values() if len(names) - len(of) < needed for each in of.values())
-        return [*{each.wwid: each for each in sorted(fatal, key=lambda each: (each.seconds, each.wwid))}.values()]
+                    by_port[port.initiator][place] = LongPause(SBD, lun.uuid, seconds, timeout)
+        return list(by_port.values())
 
     def _watchdog(self, device: str) -> int | None:
         """SBD gives the timeout in the header of its disk to the watchdog, so the disk need not be read."""

@@ -118,7 +118,7 @@ class Networks:
 
     def _arp(self, addresses: list[str]) -> dict[str, dict[str, int]]:
         """Return the harmful sysctls of the interfaces that share a subnet (`arp_process`, `fib_validate_source`)."""
-        found = defaultdict[str, dict[str, int]](dict)
+        found: dict[str, dict[str, int]] = {}
         for address, neighbor in permutations(addresses[: MOST * 4], 2):
             if address not in self._portals or not self._are_rivals(address, neighbor):
                 continue
@@ -131,18 +131,14 @@ class Networks:
             routes = (self._sysfs.route(portal, address) for portal in self._portals[address])
             is_routed = any(route and route.interface == other for route in routes)
             is_filtered = of_other["arp_filter"] or of_other["rp_filter"] == _STRICT
-            harms = (
-                (other, "arp_ignore", of_other, of_other["arp_ignore"] == 0 and (is_routed or not is_filtered)),
-                (
-                    other,
-                    "arp_announce",
-                    of_other,
-                    is_routed and of_other["arp_announce"] < ARP_SETTINGS["arp_announce"],
-                ),
-                (own, "rp_filter", of_own, is_routed and of_own["rp_filter"] == _STRICT),
-            )
-            for interface, sysctl, values, is_harmful in harms:
-                found[interface] |= {sysctl: values[sysctl]} if is_harmful else {}
+            found.setdefault(other, {})
+            found.setdefault(own, {})
+            if of_other["arp_ignore"] == 0 and (is_routed or not is_filtered):
+                found[other]["arp_ignore"] = 0
+            if is_routed and of_other["arp_announce"] < ARP_SETTINGS["arp_announce"]:
+                found[other]["arp_announce"] = of_other["arp_announce"]
+            if is_routed and of_own["rp_filter"] == _STRICT:
+                found[own]["rp_filter"] = _STRICT
         return found
 
     def _are_rivals(self, address: str, neighbor: str) -> bool:
@@ -153,7 +149,9 @@ class Networks:
         first, second = (self._cables.port(each, "iscsi") for each in (address, neighbor))
         is_idle = second.link == "down" and neighbor not in self._portals
         is_one_cable = first.physical is not None and first.physical == second.physical
-        return own != other and len(vrfs) == 1 and has_arp and not (is_idle or is_one_cable)
+        if is_idle or is_one_cable:
+            return False
+        return own != other and len(vrfs) == 1 and has_arp
 
     def _sysctls(self, interface: str) -> dict[str, int] | None:
         """Return the effective values: the higher of `all` and the interface. `default` is only for new ones."""

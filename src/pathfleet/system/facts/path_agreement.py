@@ -16,7 +16,8 @@ from pathfleet.system.maps.sysfs import Sysfs
 def with_disagreements(facts: NodeFacts, sysfs: Sysfs, listed: Iterable[Map]) -> NodeFacts:
     """Return the facts with these paths in each map that multipathd has `listed`."""
     by_wwid = {map_.uuid: map_ for map_ in listed}
-    empty = {disk.device for disk in facts.disks or () if disk.size == 0 and disk.device.startswith("sd")}
+    scsi_disks = (disk for disk in facts.disks or () if disk.device.startswith("sd"))
+    empty = {disk.device for disk in scsi_disks if disk.size == 0}
     idle = dict(_idle_paths(facts, by_wwid.values()))
     if facts.disks is None and not idle:
         return facts
@@ -84,15 +85,15 @@ def _idle_paths(facts: NodeFacts, maps: Iterable[Map]) -> Iterator[tuple[str, tu
             yield map_.uuid, paths
 
 
+def _could_carry_io(path: Path) -> bool:
+    return usable(path) and path.chk_st != "ghost" and path.marginal_st != "marginal"
+
+
 def _equal_but_apart(map_: Map) -> tuple[str, ...]:
     priorities = [group.pri for group in map_.path_groups]
     highest = max(priorities, default=0)
-    if priorities.count(highest) < 2:
+    if highest <= 0 or priorities.count(highest) < 2:
         return ()
-    best = [
-        group
-        for group in sorted(map_.path_groups, key=lambda group: group.dm_st != "active")
-        if group.pri == highest > 0
-        and all(usable(path) and path.chk_st != "ghost" and path.marginal_st != "marginal" for path in group.paths)
-    ]
+    active_first = sorted(map_.path_groups, key=lambda group: group.dm_st != "active")
+    best = [group for group in active_first if group.pri == highest and all(map(_could_carry_io, group.paths))]
     return tuple(path.dev for group in best[1:] for path in group.paths)

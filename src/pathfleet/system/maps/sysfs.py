@@ -157,11 +157,11 @@ class Sysfs:
 
     def running_luns(self) -> frozenset[str]:
         """Return the WWIDs of the LUNs with a disk that is not offline."""
-        return frozenset(
-            wwid
-            for wwid, names in (self.luns() or {}).items()
-            if any(self._block(name, "device/state") in ("running", "live") for name in names)
-        )
+        luns = self.luns() or {}
+        return frozenset(wwid for wwid, names in luns.items() if any(map(self._is_running, names)))
+
+    def _is_running(self, disk: str) -> bool:
+        return self._block(disk, "device/state") in ("running", "live")
 
     def multipath_maps(self) -> dict[str, MapDevice] | None:
         """Return the kernel's multipath maps by WWID, None if the block devices cannot be listed."""

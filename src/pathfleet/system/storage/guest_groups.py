@@ -70,7 +70,8 @@ def guest_groups(
 ) -> tuple[GuestGroup, ...]:
     """Return the groups on disks that LVM can ignore without hiding storage of the host. `luns`: WWIDs by device."""
     stacks = Stacks(sysfs, mounts)
-    mapped = (name for name in sysfs.names("block") or () if name.startswith("dm-") and name not in luns)
+    devices = sysfs.names("block") or ()
+    mapped = (name for name in devices if name.startswith("dm-") and name not in luns)
     volumes = [layer for name in mapped for layer in stacks.parts(name) if _is_volume(layer)]
     if not volumes:
         return ()

@@ -125,11 +125,11 @@ def mounts_below(root: Path) -> tuple[Mounts, str | None]:
 
 def btrfs(sysfs: Sysfs) -> dict[str, list[str]]:
     """Return by UUID the paths of all devices of each mounted Btrfs. A mount names only one of them."""
-    return {
-        uuid: [path for name in names for path in _paths(name, sysfs.text(f"block/{name}/dm/name"))]
-        for uuid in sysfs.names("fs/btrfs") or ()
-        if (names := sysfs.names(f"fs/btrfs/{uuid}/devices"))
-    }
+    paths = {}
+    for uuid in sysfs.names("fs/btrfs") or ():
+        if names := sysfs.names(f"fs/btrfs/{uuid}/devices"):
+            paths[uuid] = [path for name in names for path in _paths(name, sysfs.text(f"block/{name}/dm/name"))]
+    return paths
 
 
 def written_sectors(sysfs: Sysfs, directory: str) -> int:

@@ -83,8 +83,12 @@ def unclaimed(disks: Iterable[Disk], maps: Iterable[MapFacts]) -> list[str]:
         luns[disk.map or disk.wwid].append(disk)
     for map_ in maps:
         luns.pop(map_.wwid, None)
-    free = (its for its in luns.values() if its[1:] and not any(disk.holders or disk.mounts for disk in its))
-    return [disk.device for its in free for disk in its]
+    devices = list[str]()
+    for lun_disks in luns.values():
+        is_used = any(disk.holders or disk.mounts for disk in lun_disks)
+        if len(lun_disks) > 1 and not is_used:
+            devices += (disk.device for disk in lun_disks)
+    return devices
 
 
 def _holder(pool: str) -> Holder:

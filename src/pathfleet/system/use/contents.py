@@ -88,12 +88,13 @@ def _users_above(sysfs: Sysfs, name: str, users: Mapping[str, Iterable[tuple[str
 
 def _object_of(device: Placed, ranges: Iterable[Range]) -> LunObject:
     kind, uuid = _kind_and_uuid(device)
+    own_ranges = tuple(part for part in ranges if part.wwid in device.luns)
     return LunObject(
         kind,
         device.layer.mapped or device.layer.name,
         device.luns,
         uuid,
-        tuple(part for part in ranges if part.wwid in device.luns),
+        own_ranges,
         is_open=device.is_open,
         guest=device.guest,
         number=device.number if kind == lun_contents.THIN_POOL else "",

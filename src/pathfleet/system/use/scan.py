@@ -117,8 +117,8 @@ class Scanner:
 
     def _read(self, pid: str, period: int) -> _Process:
         directory = f"{self._proc}/{pid}"
-        found = targets(directory)
-        sign = min(len(found), _MANY), period  # the kernel's count already includes an open() that still waits
+        descriptors = targets(directory)
+        sign = min(len(descriptors), _MANY), period  # the kernel's count already includes an open() that still waits
         name = self._files.content(f"{pid}/comm") or b""
         cgroup = (self._files.content(f"{pid}/cgroup") or b"").decode(errors="replace")
         scope = scope_of(cgroup)
@@ -127,23 +127,21 @@ class Scanner:
         is_of_vm = not scope.startswith("lxc") if scope else is_guest
         has_images = is_of_vm and name.startswith((*QEMU_NAMES, b"qemu-storage", b"swtpm"))
         is_probe = not is_guest and bool(_PROBES.fullmatch(name) or _PROBING_SERVICES.search(cgroup))
-        disks = {}
-        for descriptor, target in found.items():
-            if target[0] != "/" or target.startswith(_NO_DISKS) or target.endswith((".pid", ".log", ".lock")):
-                continue
-            if is_probe and target.startswith(_PATH_DEVICES):  # multipathd has thousands
-                continue
-            may_be_disk = target.startswith("/dev/") or (has_images and not is_firmware(target))
-            if may_be_disk and (disk := open_disk(directory, descriptor, target)):
-                disks[descriptor] = disk
-        # QEMU keeps its other descriptors, but the client of a console or monitor can leave while a disk comes
-        closing = () if is_probe or len(found) >= _MANY else ("socket:",) if is_guest else ("socket:", "pipe:", "/")
-        watched = {key: target for key, target in found.items() if key in disks or target.startswith(closing)}
+        disks = _open_disks(directory, descriptors, has_images=has_images, is_probe=is_probe)
+        closing: tuple[str, ...]
+        if is_probe or len(descriptors) >= _MANY:
+            closing = ()
+        elif is_guest:
+            # QEMU keeps its other descriptors, but the client of a console or monitor can leave while a disk comes
+            closing = ("socket:",)
+        else:
+            closing = ("socket:", "pipe:", "/")
+        watched = {key: target for key, target in descriptors.items() if key in disks or target.startswith(closing)}
         ticks = start_ticks(self._files, pid) if disks else ""
         is_young = ticks.isdecimal() and age_seconds(int(ticks)) < YOUNG_SECONDS
         title = name.removesuffix(b"\n").decode(errors="replace")
         opener = Opener(pid, title, frozenset(disks.values()), ticks, is_probe=is_probe, is_young=is_young)
-        return _Process(opener, sign, watched, {key: found[key] for key in disks}, scope, is_guest)
+        return _Process(opener, sign, watched, {key: descriptors[key] for key in disks}, scope, is_guest)
 
     def _openers(self) -> Iterator[Opener]:
         """Yield each guest with the disks of the other processes in its cgroup, and then the remaining processes."""
@@ -178,6 +176,22 @@ class Scanner:
                 self._mounted[child] = mountinfo, _mounted_disks(mountinfo)
             return replace(monitor, opener=replace(monitor.opener, disks=self._mounted[child][1]), scope=init.scope)
         return monitor
+
+
+def _open_disks(
+    process: str, descriptors: Mapping[str, str], *, has_images: bool, is_probe: bool
+) -> dict[str, OpenDisk]:
+    """Return the disks that a process has open, by descriptor. Only with `has_images` can a file be one."""
+    disks = {}
+    for descriptor, target in descriptors.items():
+        if target[0] != "/" or target.startswith(_NO_DISKS) or target.endswith((".pid", ".log", ".lock")):
+            continue
+        if is_probe and target.startswith(_PATH_DEVICES):  # multipathd has thousands
+            continue
+        may_be_disk = target.startswith("/dev/") or (has_images and not is_firmware(target))
+        if may_be_disk and (disk := open_disk(process, descriptor, target)):
+            disks[descriptor] = disk
+    return disks
 
 
 def _has_new_disk(process: _Process, before: _Process | None) -> bool:

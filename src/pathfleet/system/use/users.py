@@ -145,10 +145,7 @@ class LunUsers:
 
     def _read(self, luns: Mapping[str, str]) -> Users:
         self._calls += 1
-        skipped = set[str]()
-        # a command line can wait for a failed disk, so it is not read again while the executor confirms the guest
-        known = {pid: guest for pid, guest in self._running.items() if self._calls % _CALLS or pid in self._open_disks}
-        self._running = dict(guests(self._proc, known, skipped))
+        has_untrusted_guest = self._read_guests()
         self._zfs = Pools(self._sysfs)
         self._sbd_disks = used_by_sbd(self._proc.parent)
         # a service has mounts of its own, so those of process 1 come first
@@ -171,14 +168,15 @@ class LunUsers:
         unusable = self._unusable()
         timely = self._latecomers.left_out(self._found, scan, unusable)
         unidentified = self._unidentified.users(scan, unusable, self._clock()) if luns else ()
-        lacks_guests = len(of_guests) < len(self._running)
-        unseen = HIDEPID if mounts and not of_host else LOST_EARLIER if self._is_unsure else None
+        blind_spot = self._blind_spot(lacks_host_mounts=bool(mounts and not of_host))
+        has_all_openers = scan.is_complete and len(of_guests) >= len(self._running)
+        by_open_devices = has_all_openers and not blind_spot and not self._unidentified.is_unsure(scan)
         return Users(
             users=(*openers.with_few_programs(self._with_instances(timely)), *unidentified),
-            unseen=unseen or (UNTRUSTED if skipped else None),
+            unseen=blind_spot or (UNTRUSTED if has_untrusted_guest else None),
             file_systems=(*self._file_systems(mounts), *self._suspended_pools()),
-            possible=self._possible_users(luns) if self._is_unsure else (),
-            by_open_devices=scan.is_complete and not (unseen or lacks_guests or self._unidentified.is_unsure(scan)),
+            possible=self._possible_users(luns),
+            by_open_devices=by_open_devices,
             by_map_name=self._by_map_name,
             by_other_name=self._by_other_name,
             on_devices=self._on_devices,
@@ -187,6 +185,20 @@ class LunUsers:
             contents=self._contents.read(self._placed, mounts, self._zfs.guids),
             states=self._states(self._watch, scan) if self._watch else None,
         )
+
+    def _read_guests(self) -> bool:
+        """Find the running guests. Return whether one was left out because it is not trusted."""
+        # a command line can wait for a failed disk, so it is not read again while the executor confirms the guest
+        known = {pid: guest for pid, guest in self._running.items() if self._calls % _CALLS or pid in self._open_disks}
+        skipped = set[str]()
+        self._running = dict(guests(self._proc, known, skipped))
+        return bool(skipped)
+
+    def _blind_spot(self, *, lacks_host_mounts: bool) -> str | None:
+        """Return why even the open devices cannot show all users, None if they can."""
+        if lacks_host_mounts:
+            return HIDEPID
+        return LOST_EARLIER if self._is_unsure else None
 
     def _states(self, watch: GuestWatch, scan: OpenDevices) -> GuestStates:
         """Return the states of the virtual machines. No error pauses a container."""
@@ -211,8 +223,8 @@ class LunUsers:
         """Read the devices on the LUNs, and find their users."""
         block = self._sysfs.names("block") or ()
         there = {*block}
-        lost = {w: name for w, name in luns.items() if name not in there and name[:4] in ("", "nvme")}
-        dead = {each.device: each for each in dead_disks(self._sysfs, there, by_device(mounts))} if lost else {}
+        lost = {wwid: name for wwid, name in luns.items() if name not in there and name[:4] in ("", "nvme")}
+        dead = {disk.device: disk for disk in dead_disks(self._sysfs, there, by_device(mounts))} if lost else {}
         devices = self._devices(luns, Stacks(self._sysfs, {}, block), dead)
         users_on = partial(
             _users,
@@ -220,26 +232,42 @@ class LunUsers:
             joined=btrfs(self._sysfs).values(),
             running=list(self._guests(of_guests)),
             programs=self._programs,
-            images=list(self._images(block, has_pool=any(each.pool for each in devices.values()))),
+            images=list(self._images(block, has_pool=any(device.pool for device in devices.values()))),
         )
         found = (*users_on(devices.values()), *self._services(devices.values()))
-        by_device_name = _own_users(devices, users_on)
-        self._on_devices = tuple((name, users) for name, users in by_device_name.items() if users)
+        self._place_users(luns, devices, _own_users(devices, users_on), knows_openers=knows_openers)
+        self._found = self._with_last(found, lost, of_guests) if lost else found
+        self._last_guests = self._running
+        self._open_disks = of_guests
+        self._last_programs = self._programs
+        self._find_names(luns, devices)
+        self._index_devices(devices, mounts)
+        self._pools = _pools(self._found, devices, self._candidates)
+        self._is_unsure = "" in lost.values() and bool(dead or self._running or self._zfs.guids)
+
+    def _place_users(
+        self,
+        luns: Mapping[str, str],
+        devices: Mapping[str, _Device],
+        users_by_device: Mapping[str, tuple[User, ...]],
+        *,
+        knows_openers: bool,
+    ) -> None:
+        """Record each device on the LUNs with its own users: as a guest's disk, as content, and as a file system."""
+        self._on_devices = tuple((name, users) for name, users in users_by_device.items() if users)
         in_use = (UsedDevice(name, devices[name].volume, users) for name, users in self._on_devices)
         self._guest_disks = guest_disks(in_use, luns.values())
         whole = set(luns.values())
         local = {wwid for wwid, name in luns.items() if is_local_map(self._sysfs, self._sysfs.map_slaves(name) or ())}
         self._placed = [
             _placed(devices[name], users, is_lun=name in whole, knows_openers=knows_openers)
-            for name, users in by_device_name.items()
+            for name, users in users_by_device.items()
             if not devices[name].luns <= local
         ]
-        self._candidates = [_candidate(name, devices[name], users) for name, users in by_device_name.items()]
-        self._found = self._with_last(found, lost, of_guests) if lost else found
-        self._last_guests, self._open_disks, self._last_programs = self._running, of_guests, self._programs
-        self._find_names(luns, devices)
-        self._pools = _pools(self._found, devices, self._candidates)
-        self._is_unsure = "" in lost.values() and bool(dead or self._running or self._zfs.guids)
+        self._candidates = [_candidate(name, devices[name], users) for name, users in users_by_device.items()]
+
+    def _index_devices(self, devices: Mapping[str, _Device], mounts: Iterable[MountEntry]) -> None:
+        """Record the devices by mount point and by number, and those on LUNs without a known user."""
         by_number = {name: kernel_name for kernel_name, device in devices.items() for name in device.names}
         self._mounted = {mount.place: by_number[mount.number] for mount in mounts if mount.number in by_number}
         self._numbered = {device.names[0]: name for name, device in devices.items()}
@@ -274,6 +302,8 @@ class LunUsers:
         return (self._proc / opener.pid).exists()
 
     def _possible_users(self, luns: Mapping[str, str]) -> tuple[User, ...]:
+        if not self._is_unsure:
+            return ()
         lost_earlier = frozenset(wwid for wwid, disk in luns.items() if not disk)
         return self._with_instances(User(GUEST, guest.title, lost_earlier) for guest in self._running.values())
 
@@ -334,11 +364,9 @@ class LunUsers:
         closers = {pid for pid, disks in open_disks.items() if not disks.issuperset(self._open_disks.get(pid, ()))}
         restarted = open_disks.keys() - self._last_guests
         left = closers | restarted
-        there = {
-            *((GUEST, each.title) for pid, each in self._running.items() if pid not in left),
-            *((PROGRAM, each.title) for each in self._programs if each in self._last_programs),
-            *((POOL, each) for each in self._zfs.guids),
-        }
+        there = {(GUEST, guest.title) for pid, guest in self._running.items() if pid not in left}
+        there |= {(PROGRAM, program.title) for program in self._programs if program in self._last_programs}
+        there |= {(POOL, pool) for pool in self._zfs.guids}
         for user in self._found:
             if (key := (user.kind, user.name)) in there and (kept := user.luns.intersection(lost)):
                 luns[key] = kept.union(luns.get(key, ()))
@@ -454,7 +482,7 @@ def _users(
         if device.pool:
             found[POOL, device.pool] |= device.luns
             below[f"/dev/zvol/{device.pool}"] = found[POOL, device.pool]
-    below |= {each: {wwid for path in paths for wwid in below.get(path, ())} for paths in joined for each in paths}
+    below |= _luns_of_joined(joined, below)
     seen = set[str]()
     only_read: dict[tuple[str, str], set[str]] = defaultdict(set)
     for mount in mounts:
@@ -475,6 +503,15 @@ def _users(
     return tuple(
         User(*key, frozenset(luns), only_reads=frozenset(only_read[key])) for key, luns in found.items() if luns
     )
+
+
+def _luns_of_joined(joined: Iterable[list[str]], below: Mapping[str, set[str]]) -> dict[str, set[str]]:
+    """Return for each device of a file system with several the LUNs of all of them, because a mount names only one."""
+    luns: dict[str, set[str]] = {}
+    for paths in joined:
+        wwids = {wwid for path in paths for wwid in below.get(path, ())}
+        luns |= dict.fromkeys(paths, wwids)
+    return luns
 
 
 def _only_read(guest: Guest, below: Mapping[str, set[str]]) -> set[str]:
