@@ -147,6 +147,7 @@ class Admin:
             status = (await self._gateway.ask("maintenance/status", {}, _Status, only=endpoint)).found
         except StoreUnavailable:
             return None
+        alarms = frozenset(name for name in (NOSPACE, CORRUPT) for text in status.errors if name in text)
         return Server(
             status.header.member_id,
             state="cut-off" if status.leader == "0" else "up",
@@ -155,7 +156,7 @@ class Admin:
             revision=status.header.revision,
             size=status.size,
             used=status.used,
-            alarms=frozenset(name for name in (NOSPACE, CORRUPT) for text in status.errors if name in text),
+            alarms=alarms,
         )
 
     def _heard(self, ident: str) -> State:

@@ -167,11 +167,7 @@ class Gateway:
                     try:
                         async with self._stalls.timeout(min(until - began, limit)):
                             found = await self._ask_one(endpoint, path, content, kind)
-                        if endpoint in self._address.endpoints:
-                            self._first = self._address.endpoints.index(endpoint)
-                        self._last_seconds = now() - began
-                        self.reads[endpoint] += kind is Range
-                        self.term = found.header.raft_term if isinstance(found, Range | Done) else self.term
+                        self._note_answer(endpoint, found, now() - began)
                         return Answer(found, certain)
                     except TimeoutError:
                         certain = False
@@ -191,6 +187,15 @@ class Gateway:
                 await asyncio.sleep(pause)
         self._note_late(late, endpoints if only is None else ())
         raise unavailable(self._address, troubles, now() - started, certain=certain or _only_reads(path, body))
+
+    def _note_answer(self, endpoint: str, answer: object, seconds: float) -> None:
+        """Prepare the next request after one that succeeded: it begins at this endpoint, and allows for its time."""
+        if endpoint in self._address.endpoints:
+            self._first = self._address.endpoints.index(endpoint)
+        self._last_seconds = seconds
+        self.reads[endpoint] += isinstance(answer, Range)
+        if isinstance(answer, Range | Done):
+            self.term = answer.header.raft_term
 
     def _note_late(self, late: set[str], in_turn: tuple[str, ...]) -> None:
         """Prepare the next request after one that failed, and that these endpoints did not answer in time."""

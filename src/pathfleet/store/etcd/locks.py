@@ -137,7 +137,10 @@ class Locks:
         }
         done = (await self._gateway.ask("kv/txn", question, Done, until=until)).found
         holder = next(iter(done.found(0)), None)
-        return None if done.succeeded or (holder and holder.lease == lease) else holder or KeyValue(key.encode())
+        is_ours = done.succeeded or (holder and holder.lease == lease)
+        if is_ours:
+            return None
+        return holder or KeyValue(key.encode())
 
     async def _release(self, leases: list[int]) -> None:
         if not (leases and self._gateway.is_open):
