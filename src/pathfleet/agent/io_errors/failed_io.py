@@ -6,13 +6,13 @@ import asyncio
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
+from pathfleet.agent.io_errors.failure_series import AllSeries, FailureSeries, Hit, SavedSeries
 from pathfleet.agent.io_errors.failure_users import FailureUsers
 from pathfleet.agent.io_errors.logged_errors import LoggedErrors, Progress, Stop
 from pathfleet.agent.io_errors.path_losses import Loss, PathLosses
-from pathfleet.agent.io_errors.tracks import Hit, SavedTrack, Track, Tracks
 from pathfleet.agent.use.last_users import LastUsers
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.logs.failure import users_of
@@ -34,15 +34,15 @@ class _Content(Struct, frozen=True):
     unchecked: Unchecked | None = None
     logged: Progress = Progress()
     recent: FailedIo | None = None
-    tracks: tuple[SavedTrack, ...] = ()
+    failure_series: tuple[SavedSeries, ...] = field(default=(), name="tracks")
 
     def in_boot(self, boot: str) -> _Content:
         """Return what still holds in a boot. All errors of a later one are new."""
         if boot == self.boot:
             return self
         logged = self.logged if self.logged.judged_until is None else Progress(judged_until=0)
-        tracks = tuple(replace(track, recent=None) for track in self.tracks)
-        return _Content(boot, {}, unchecked=self.unchecked, logged=logged, tracks=tracks)
+        apart = tuple(replace(series, recent=None) for series in self.failure_series)
+        return _Content(boot, {}, unchecked=self.unchecked, logged=logged, failure_series=apart)
 
 
 class Failures:
@@ -60,37 +60,38 @@ class Failures:
         self.last_users = LastUsers(directory, boot)
         self._users = FailureUsers()
         self._losses = PathLosses(state.failures, self._users)
-        self._tracks = Tracks(SavedTrack(0, state.unchecked, state.recent), state.tracks, self._users)
+        self._series = AllSeries(SavedSeries(0, state.unchecked, state.recent), state.failure_series, self._users)
         if boot and self._file.content.boot not in ("", boot):
-            for track in self._tracks.all:
-                track.unchecked.see_reboot()
+            for series in self._series.all:
+                series.unchecked.see_reboot()
         #: It is set at each reading while there is a recent failure.
         self.has_failed = asyncio.Event()
 
     @property
     def found(self) -> FailedIo | None:
         """The failure that is still an error."""
-        return self._tracks.whole.recent.value
+        return self._series.whole.recent.value
 
     @found.setter
     def found(self, failure: FailedIo | None) -> None:
-        self._tracks.whole.recent.value = failure
+        self._series.whole.recent.value = failure
 
     @property
     def published(self) -> FailedIo | None:
         """The value for the store."""
-        return self._tracks.published
+        return self._series.published
 
     @property
-    def unchecked(self) -> Tracks:
-        """The tracks, which follow the users that need a check."""
-        return self._tracks
+    def unchecked(self) -> AllSeries:
+        """The series, which follow the users that need a check."""
+        return self._series
 
     async def keep(self) -> None:
         """Write the failures under way and the unchecked users if they changed. Raises SettingsError, CannotTell."""
-        whole, tracks = self._tracks.whole.saved, tuple(track.saved for track in self._tracks.apart)
+        whole = self._series.whole.saved
+        apart = tuple(series.saved for series in self._series.apart)
         losses, progress = self._losses.with_users, self.logged.progress
-        state = _Content(self._boot, losses, 1, whole.unchecked, progress, whole.recent, tracks)
+        state = _Content(self._boot, losses, 1, whole.unchecked, progress, whole.recent, apart)
         await self._file.write(state)
 
     def hear(self, event: Uevent) -> None:
@@ -104,13 +105,13 @@ class Failures:
 
     def see_acknowledgment(self, now: int, *, is_acknowledged: bool, has_date: bool = False) -> None:
         """Note whether all recent failures are acknowledged. Only with a date does that cover errors that go on."""
-        for track in self._tracks.all:
-            track.recent.see_acknowledgment(now, is_acknowledged=is_acknowledged, has_date=has_date)
+        for series in self._series.all:
+            series.recent.see_acknowledgment(now, is_acknowledged=is_acknowledged, has_date=has_date)
         self._recheck_stops(now)
 
     def see_mutes(self, node: str, mutes: Collection[Mute], now: int) -> None:
         """Note which recent failures of this `node` are acknowledged."""
-        self._tracks.see_mutes(node, mutes, now)
+        self._series.see_mutes(node, mutes, now)
         self._recheck_stops(now)
 
     def _recheck_stops(self, now: int) -> None:
@@ -118,8 +119,8 @@ class Failures:
             self.logged.wants_users.set()
 
     def _is_acknowledged_before(self, stop: Stop, time: float) -> bool:
-        track = self._tracks.last_with(stop.event.luns) or self._tracks.whole
-        return track.is_acknowledged_before(time)
+        series = self._series.last_with(stop.event.luns) or self._series.whole
+        return series.is_acknowledged_before(time)
 
     def see(self, snapshot: Snapshot, users: Users | None, now: int) -> None:
         """Add a reading. `users` is None if they are unknown now."""
@@ -131,7 +132,7 @@ class Failures:
             if not self._losses.claim(error, hit, now):
                 errors.append(error)
         if ended := self._losses.end(snapshot, now):
-            self._tracks.add_loss(ended, snapshot, now)
+            self._series.add_loss(ended, snapshot, now)
         self._see_errors(errors, snapshot, pathless, now)
         if self.found:
             self.has_failed.set()
@@ -159,14 +160,14 @@ class Failures:
                 stops.append(stop)
                 of_stops += self.logged.errors_of(stop)
         self._add_errors(of_stops, snapshot, now)
-        _renew(self._tracks.whole, stops, now)
-        for track in self._tracks.apart:
-            _renew(track, [stop for stop in stops if self._tracks.last_with(stop.event.luns) is track], now)
+        _renew(self._series.whole, stops, now)
+        for series in self._series.apart:
+            _renew(series, [stop for stop in stops if self._series.last_with(stop.event.luns) is series], now)
 
     def _add_errors(self, errors: list[LunError], snapshot: Snapshot, now: int) -> None:
         if counted := self._counted(errors):
             self._users.note_instances(user for _, users in counted for user in users)
-            self._tracks.add_errors(counted, snapshot, now)
+            self._series.add_errors(counted, snapshot, now)
 
     def without_users(self) -> set[str]:
         """Return the maps that may have a user, but no known one."""
@@ -182,23 +183,23 @@ class Failures:
 
     def restore(self, stored: FailedIo, now: int) -> None:
         """Add what an earlier agent published."""
-        self._tracks.restore(stored, now, has_saved_state=self._file.was_read)
+        self._series.restore(stored, now, has_saved_state=self._file.was_read)
 
     def note_published(self, now: int) -> None:
         """Note that the store still has the failures."""
-        for track in self._tracks.all:
-            track.recent.note_published(now)
+        for series in self._series.all:
+            series.recent.note_published(now)
 
     def prolong(self, now: int) -> None:
         """Begin the time again for which failures are shown, unless the store had them for long enough to be sent."""
-        for track in self._tracks.all:
-            track.recent.prolong(now)
+        for series in self._series.all:
+            series.recent.prolong(now)
 
     def expire(self, now: int) -> None:
         """End the error after its time. The unchecked users stay."""
-        self._tracks.expire(now)
+        self._series.expire(now)
 
 
-def _renew(track: Track, stops: Collection[Stop], now: int) -> None:
+def _renew(series: FailureSeries, stops: Collection[Stop], now: int) -> None:
     names = tuple(sorted({stop.file_system.name for stop in stops}))
-    track.recent.renew(names, now, has_cluster_stop=any(stop.file_system.is_clustered for stop in stops))
+    series.recent.renew(names, now, has_cluster_stop=any(stop.file_system.is_clustered for stop in stops))

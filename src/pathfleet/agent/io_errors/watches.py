@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 
 from pathfleet.agent.io_errors.failed_io import Failures
-from pathfleet.agent.io_errors.tracks import Tracks
+from pathfleet.agent.io_errors.failure_series import AllSeries
 from pathfleet.agent.use.publisher import READ_SECONDS, Reader
 from pathfleet.cluster.view.live import Live, NoView
 from pathfleet.core.report.snapshot import Snapshot
@@ -51,7 +51,7 @@ async def watch_acknowledgment(failures: Failures, node: str, live: Live) -> Non
 
 
 async def watch_unchecked(
-    unchecked: Tracks, node: str, live: Live, snapshot: Callable[[], Snapshot | None], read: Reader
+    unchecked: AllSeries, node: str, live: Live, snapshot: Callable[[], Snapshot | None], read: Reader
 ) -> None:
     """Look for restarts and acknowledgments of the `unchecked` users until cancelled. Without any, read nothing."""
     while True:

@@ -25,25 +25,25 @@ from pathfleet.core.report.failed_io import FAILURES_KEPT, FailedIo, Unchecked
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import User, Users
 
-#: A node has at most this many tracks. Further failures join the newest one.
-_MOST_TRACKS: Final = FAILURES_KEPT
+#: A node has at most this many series. Further failures join the newest one.
+_MOST_SERIES: Final = FAILURES_KEPT
 
 #: An error with the users that it can concern.
 Hit = tuple[LunError, list[User]]
 
 
-class SavedTrack(Struct, frozen=True):
-    """What the state file has of a track."""
+class SavedSeries(Struct, frozen=True):
+    """What the state file has of a series."""
 
     began: int = 0
     unchecked: Unchecked | None = None
     recent: FailedIo | None = None
 
 
-class Track:
+class FailureSeries:
     """Failures that share one acknowledgment: the `recent` one, and the `unchecked` users of all."""
 
-    def __init__(self, saved: SavedTrack, users: FailureUsers) -> None:
+    def __init__(self, saved: SavedSeries, users: FailureUsers) -> None:
         self.began = saved.began
         self.unchecked = UncheckedUsers(saved.unchecked)
         self.recent = RecentFailure(saved.recent, users, self.unchecked)
@@ -60,9 +60,9 @@ class Track:
         return FailedIo(start, end, 1, (), unchecked=unchecked, began=self.began)
 
     @property
-    def saved(self) -> SavedTrack:
+    def saved(self) -> SavedSeries:
         """What must outlast the agent. That includes the recent failure, which the store may not have taken."""
-        return SavedTrack(self.began, self.unchecked.value, self.recent.value)
+        return SavedSeries(self.began, self.unchecked.value, self.recent.value)
 
     @property
     def serial(self) -> str | None:
@@ -94,34 +94,34 @@ class Track:
         self.recent.restore(replace(stored, began=0, failure_series=()), now)
 
 
-class Tracks:
+class AllSeries:
     """The `whole` of a node's failures, and the same `apart`, the oldest first."""
 
-    def __init__(self, whole: SavedTrack, apart: Sequence[SavedTrack], users: FailureUsers) -> None:
+    def __init__(self, whole: SavedSeries, apart: Sequence[SavedSeries], users: FailureUsers) -> None:
         self._users = users
-        self._has_saved_tracks = bool(apart)
-        self.whole = Track(whole, users)
-        # as in the published value, a whole without tracks is its own track
-        self.apart = [Track(saved, users) for saved in apart or [whole]]
+        self._has_saved_series = bool(apart)
+        self.whole = FailureSeries(whole, users)
+        # as in the published value, a whole without series is its own series
+        self.apart = [FailureSeries(saved, users) for saved in apart or [whole]]
         self._drop_ended()
 
     @property
-    def all(self) -> list[Track]:
-        """The whole, and each track."""
+    def all(self) -> list[FailureSeries]:
+        """The whole, and each series."""
         return [self.whole, *self.apart]
 
     @property
     def published(self) -> FailedIo | None:
-        """The value for the store. A single track with all failures needs no second copy."""
-        tracks = tuple(filter(None, (track.published for track in self.apart)))
+        """The value for the store. A single series with all failures needs no second copy."""
+        values = tuple(filter(None, (series.published for series in self.apart)))
         whole = self.whole.published
-        is_recent_apart = any(track.recent.value for track in self.apart)
-        if not tracks or (self.whole.recent.value and not is_recent_apart):  # a restart can restore only the whole
+        is_recent_apart = any(series.recent.value for series in self.apart)
+        if not values or (self.whole.recent.value and not is_recent_apart):  # a restart can restore only the whole
             return whole
-        newest = replace(tracks[-1], began=0)
-        if len(tracks) == 1 and whole in (None, newest):
-            return tracks[0]
-        return replace(whole or newest, failure_series=tracks)
+        newest = replace(values[-1], began=0)
+        if len(values) == 1 and whole in (None, newest):
+            return values[0]
+        return replace(whole or newest, failure_series=values)
 
     def add_loss(self, loss: FailedIo, snapshot: Snapshot, now: int) -> None:
         """Add the I/O that failed for lack of a path."""
@@ -132,7 +132,7 @@ class Tracks:
         for luns in luns_by_array.values():
             users = tuple(replace(user, luns=user.luns & luns) for user in loss.users if user.luns & luns)
             share = replace(loss, users=users)
-            self._track_for(share, LOST_PATHS, arrays).recent.add(share, now)
+            self._series_for(share, LOST_PATHS, arrays).recent.add(share, now)
         self.whole.recent.add(loss, now)
 
     def add_errors(self, hits: Sequence[Hit], snapshot: Snapshot, now: int) -> None:
@@ -147,98 +147,98 @@ class Tracks:
         is_news = False
         for (reason, _), own_hits in shares.items():
             share = failure_of(own_hits)
-            track = self._track_for(share, reason, arrays)
-            serial = track.serial
-            track.recent.add_errors(share, now)
-            is_news |= track.serial != serial
+            series = self._series_for(share, reason, arrays)
+            serial = series.serial
+            series.recent.add_errors(share, now)
+            is_news |= series.serial != serial
         self.whole.recent.add_errors(failure_of(hits), now, is_news=is_news)
 
-    def last_with(self, luns: Collection[str]) -> Track | None:
-        """Return the newest track with a recent failure of one of these LUNs."""
-        recent = (track for track in reversed(self.apart) if track.recent.value)
-        return next((track for track in recent if not track.luns.isdisjoint(luns)), None)
+    def last_with(self, luns: Collection[str]) -> FailureSeries | None:
+        """Return the newest series with a recent failure of one of these LUNs."""
+        recent = (series for series in reversed(self.apart) if series.recent.value)
+        return next((series for series in recent if not series.luns.isdisjoint(luns)), None)
 
     def _last_reason(self, wwid: str) -> str:
-        track = self.last_with([wwid])
-        return min(track.reasons, default="") if track else ""
+        series = self.last_with([wwid])
+        return min(series.reasons, default="") if series else ""
 
-    def _track_for(self, failure: FailedIo, reason: str, arrays: Mapping[str, str]) -> Track:
-        """Return the track that a failure of one array continues, or a new one."""
+    def _series_for(self, failure: FailedIo, reason: str, arrays: Mapping[str, str]) -> FailureSeries:
+        """Return the series that a failure of one array continues, or a new one."""
         array = arrays.get(min(failure.luns), "")
-        on_array = [track for track in self.apart if array in {arrays.get(wwid, "") for wwid in track.luns}]
-        alike = [track for track in on_array if reason in (track.reasons or {""})]
-        unexplained = [track for track in on_array if not track.reasons and track.luns & failure.luns]
-        for track in alike:
-            if not track.recent.value:  # a user needs one check, however often the same has happened to it
-                track.unchecked.drop(failure.users)
+        on_array = [series for series in self.apart if array in {arrays.get(wwid, "") for wwid in series.luns}]
+        alike = [series for series in on_array if reason in (series.reasons or {""})]
+        unexplained = [series for series in on_array if not series.reasons and series.luns & failure.luns]
+        for series in alike:
+            if not series.recent.value:  # a user needs one check, however often the same has happened to it
+                series.unchecked.drop(failure.users)
         self._drop_ended()
-        if going_on := [track for track in (*alike, *unexplained) if track.recent.value]:
+        if going_on := [series for series in (*alike, *unexplained) if series.recent.value]:
             return going_on[0]
-        if len(self.apart) < _MOST_TRACKS:
-            self.apart.append(Track(SavedTrack(self._unused_time(failure.start)), self._users))
+        if len(self.apart) < _MOST_SERIES:
+            self.apart.append(FailureSeries(SavedSeries(self._unused_time(failure.start)), self._users))
         return self.apart[-1]
 
     def _unused_time(self, start: int) -> int:
-        taken = {0, *(track.began for track in self.apart)}
+        taken = {0, *(series.began for series in self.apart)}
         while start in taken:
             start += 1
         return start
 
     def _drop_ended(self) -> None:
-        self.apart = [track for track in self.apart if track.published]
+        self.apart = [series for series in self.apart if series.published]
 
     def expire(self, now: int) -> None:
         """End the errors after their time. The unchecked users stay."""
-        for track in self.all:
-            track.recent.expire(now)
+        for series in self.all:
+            series.recent.expire(now)
         self._drop_ended()
 
     def restore(self, stored: FailedIo, now: int, *, has_saved_state: bool) -> None:
         """Add what an earlier agent published."""
         self.whole.restore(stored, now, has_saved_state=has_saved_state)
-        if self._has_saved_tracks and not (stored.failure_series or stored.began):  # the value had no room for them
+        if self._has_saved_series and not (stored.failure_series or stored.began):  # the value had no room for them
             return
-        by_time = {track.began: track for track in self.apart}
+        by_time = {series.began: series for series in self.apart}
         for value in stored.failure_series or [stored]:
-            track = by_time.setdefault(value.began, Track(SavedTrack(value.began), self._users))
-            track.restore(value, now, has_saved_state=has_saved_state)
+            series = by_time.setdefault(value.began, FailureSeries(SavedSeries(value.began), self._users))
+            series.restore(value, now, has_saved_state=has_saved_state)
         self.apart = [by_time[began] for began in sorted(by_time)]
         self._drop_ended()
 
-    def _marks(self, node: str) -> list[tuple[Track, tuple[str, ...]]]:
-        """Return the tracks with the marks that acknowledge them. That of the whole covers all."""
+    def _marks(self, node: str) -> list[tuple[FailureSeries, tuple[str, ...]]]:
+        """Return the series with the marks that acknowledge them. That of the whole covers all."""
         whole = self.published
         if whole is None:
             return []
         of_whole = node_mark(node, whole.serial)
-        values = ((track, track.published) for track in self.apart)
-        apart = [(track, (of_whole, series_mark(node, value))) for track, value in values if value]
+        values = ((series, series.published) for series in self.apart)
+        apart = [(series, (of_whole, series_mark(node, value))) for series, value in values if value]
         return [(self.whole, (of_whole,)), *apart]
 
     def see_mutes(self, node: str, mutes: Collection[Mute], now: int) -> None:
         """Note which recent failures are acknowledged, and whether with a date."""
         undated = [mute for mute in mutes if mute.until == FOREVER]
-        for track, marks in self._marks(node):
-            if track.recent.value:
+        for series, marks in self._marks(node):
+            if series.recent.value:
                 is_acknowledged = is_covered(marks, mutes)
                 has_date = is_acknowledged and not is_covered(marks, undated)
-                track.recent.see_acknowledgment(now, is_acknowledged=is_acknowledged, has_date=has_date)
+                series.recent.see_acknowledgment(now, is_acknowledged=is_acknowledged, has_date=has_date)
 
     @property
     def value(self) -> Unchecked | None:
-        """The unchecked users of the whole, or else of any track."""
-        return next(filter(None, (track.unchecked.value for track in self.all)), None)
+        """The unchecked users of the whole, or else of any series."""
+        return next(filter(None, (series.unchecked.value for series in self.all)), None)
 
     def see_users(self, reading: Users) -> None:
         """Drop the unchecked users that a fresh reading shows as restarted."""
-        for track in self.all:
-            track.unchecked.see_users(reading)
+        for series in self.all:
+            series.unchecked.see_users(reading)
 
     def see_cluster(self, node: str, columns: Mapping[str, Column], mutes: Iterable[Mute], now: float) -> None:
         """Drop the unchecked users that are acknowledged, or restarted on another node."""
         known = tuple(mutes)
-        for track, marks in self._marks(node):
-            track.unchecked.see_cluster(node, columns, known, now, marks)
-        # the whole does not notice the acknowledgment of a single track
-        apart = {identity(user) for track in self.apart for user in track.unchecked.users}
+        for series, marks in self._marks(node):
+            series.unchecked.see_cluster(node, columns, known, now, marks)
+        # the whole does not notice the acknowledgment of a single series
+        apart = {identity(user) for series in self.apart for user in series.unchecked.users}
         self.whole.unchecked.drop([user for user in self.whole.unchecked.users if identity(user) not in apart])
