@@ -14,7 +14,7 @@ from pathfleet.core.doctor.baseline_plan import FOLLOWS
 from pathfleet.core.doctor.diagnosis import acceptance, run
 from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.harmed import Victims
-from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, grouped
+from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Affected, Mute, grouped
 from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED, Concerned, Problem
 from pathfleet.core.doctor.problems.short_ids import stands_for
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
@@ -244,11 +244,11 @@ def _removed(cause: CauseEntry, examined: Examined, san: Fabric) -> LunsByNode:
         has_no_failed_path = map_ is None or map_.paths_active == map_.paths_total
         return _lacks_paths(column, wwid) and (has_no_failed_path or column.node in without)
 
-    return {
-        node: frozenset(wwid for wwid in luns if is_removed(examined.columns[node], wwid))
-        for node, luns in luns_by_node(cause.cells).items()
-        if node in examined.columns
-    }
+    removed = {}
+    for node, luns in luns_by_node(cause.cells).items():
+        if column := examined.columns.get(node):
+            removed[node] = frozenset(wwid for wwid in luns if is_removed(column, wwid))
+    return removed
 
 
 def _obstacles(problem: Problem, luns: LunsByNode, examined: Examined, san: Fabric) -> Iterator[str]:
@@ -337,38 +337,43 @@ def withdrawn(mute: Mute, problem: Problem) -> Mute | None:
 
 def accepted_as(name: str, mute: Mute) -> dict[str, LunsByNode]:
     """Return the accepted problems of a mute that an id or short id stands for, each with its places."""
+    if not mute.accepted:
+        return {}
     whole = _whole(mute)
-    found: dict[str, LunsByNode]
+    by_id: dict[str, LunsByNode]
     if mute.subject == LOWERED:
-        found = {origin: {node: whole[node] for node in nodes if node in whole} for origin, nodes in mute.origins}
+        by_id = {origin: {node: whole[node] for node in nodes if node in whole} for origin, nodes in mute.origins}
     else:
-        found = dict.fromkeys((mute.code, f"{mute.code}:{mute.subject}", mute.subject or mute.code), whole)
+        by_id = dict.fromkeys((mute.code, f"{mute.code}:{mute.subject}", mute.subject or mute.code), whole)
     if mute.code == IO_FAILED:
-        found[ALL_FAILED_IO] = whole
-    return {
-        origin: places for origin, places in found.items() if mute.accepted and places and stands_for(name, origin)
-    }
+        by_id[ALL_FAILED_IO] = whole
+    return {origin: places for origin, places in by_id.items() if places and stands_for(name, origin)}
 
 
 def remaining(done: Plan, problems: Iterable[Problem], examined: Examined) -> list[str]:
     """Return what is neither over nor accepted after a plan was carried out, as sentences."""
-    before, places = done.problem, done.luns or luns_by_node(done.problem.cells)
-    of_baseline = (rule.code for rule in RULES if rule.accepted in ("baseline", "controller", "follows"))
-    codes = (before.code, *of_baseline) if done.luns else (before.code,)
-    same = [
-        each
-        for each in problems
-        if each.id == before.id
-        or (each.code in codes and not each.cause and overlap(places, luns_by_node(each.cells)))
-    ]
-    if before.incidents:  # another incident of failed I/O can have the same LUNs
-        same = [each for each in same if before.id == ALL_FAILED_IO or each.incidents == before.incidents]
+    before = done.problem
+    sequels = [*_sequels(done, problems)]
+    if not sequels and (silent := [node for node in before.nodes if _is_silent(examined, node)]):
+        return [f"The state of {listed(silent)} is unknown now."]
     must_end = None if done.mute else before.id  # an earlier acknowledgment does not complete a decommission
-    left = (each for each in same if each.id == must_end or not (each.mute and each.mute.accepted))
-    found = [f"Still reported as {each.short_id}: {each.title}." for each in left]
-    if not same and (silent := [node for node in before.nodes if _is_silent(examined, node)]):
-        found.append(f"The state of {listed(silent)} is unknown now.")
-    return found
+    left = (problem for problem in sequels if problem.id == must_end or not (problem.mute and problem.mute.accepted))
+    return [f"Still reported as {problem.short_id}: {problem.title}." for problem in left]
+
+
+def _sequels(done: Plan, problems: Iterable[Problem]) -> Iterator[Problem]:
+    """Yield the problems in which that of a plan goes on: under its id, or on the same LUNs."""
+    before = done.problem
+    places = done.luns or luns_by_node(before.cells)
+    codes = {before.code}
+    if done.luns:
+        codes.update(rule.code for rule in RULES if rule.accepted in ("baseline", "controller", "follows"))
+    for problem in problems:
+        if before.incidents and before.id != ALL_FAILED_IO and problem.incidents != before.incidents:
+            continue  # another incident of failed I/O can have the same LUNs
+        is_of_same_kind = problem.code in codes and not problem.cause
+        if problem.id == before.id or (is_of_same_kind and overlap(places, luns_by_node(problem.cells))):
+            yield problem
 
 
 def _is_silent(examined: Examined, node: str) -> bool:
@@ -383,19 +388,31 @@ def absent(mute: Mute, examined: Examined, san: Fabric) -> LunsByNode:
     if failed or not is_watched or examined.store_trouble or not examined.quorate:
         return {}
     present = luns_by_node(cell for _, match in matches for cell in _meant(mute, match, examined))
-    places = {node: left for node, luns in _whole(mute).items() if (left := luns.difference(present.get(node, ())))}
+    places = _places_without(mute, present)
     is_known = not any(_is_unknown(examined, node, BY_CODE[mute.code]) for node in _whole(mute))
-    if mute.code not in OF_CAUSES:
-        return places if is_known and not overlap(places, _hidden(mute.code, examined)) else {}
-    subject = mute.subject or ""
-    if present:
-        is_alone = all(each.id == subject or not overlap(places, luns_by_node(each.cells)) for each in examined.causes)
-        return places if is_known and is_alone else {}
     # a part that works for one node is not down, whatever the others would report
-    is_known = is_known or (mute.code == "part-down" and subject in san.parts)
-    is_settled = all(cause.settled or places.keys().isdisjoint(cause.nodes) for cause in examined.causes)
-    is_wider = mute.code != "part-down" and overlap(places, _hidden(mute.code, examined))
-    return places if is_known and is_settled and not is_wider and san.successor(subject) is None else {}
+    is_part_up = mute.code == "part-down" and not present and mute.subject in san.parts
+    if (is_known or is_part_up) and not _may_be_hidden(mute, places, examined, san, is_reported=bool(present)):
+        return places
+    return {}
+
+
+def _may_be_hidden(mute: Mute, places: LunsByNode, examined: Examined, san: Fabric, *, is_reported: bool) -> bool:
+    """Return whether the problem of a mute may go on in another one at these places. `is_reported`: at others."""
+    if mute.code not in OF_CAUSES:
+        return overlap(places, _hidden(mute.code, examined))
+    if is_reported:
+        others = (cause for cause in examined.causes if cause.id != mute.subject)
+        return any(overlap(places, luns_by_node(cause.cells)) for cause in others)
+    if any(not cause.settled and not places.keys().isdisjoint(cause.nodes) for cause in examined.causes):
+        return True
+    if mute.code != "part-down" and overlap(places, _hidden(mute.code, examined)):
+        return True
+    return san.successor(mute.subject or "") is not None
+
+
+def _places_without(mute: Mute, places: Mapping[str, Collection[str]]) -> dict[str, frozenset[str]]:
+    return {node: rest for node, luns in _whole(mute).items() if (rest := luns.difference(places.get(node, ())))}
 
 
 def _whole(mute: Mute) -> LunsByNode:
@@ -417,10 +434,14 @@ def _is_unknown(examined: Examined, node: str, rule: Rule) -> bool:
     column = examined.columns.get(node)
     if column is None:  # it has left the cluster
         return False
-    found, needs = column.published.examination, {*rule.needs} - {"cluster"}
-    gaps = [gap for gap in found.gaps() if gap.kind != Unread.LVM or "lvm" in needs] if found else []
-    is_examined = found and not found.cut and not gaps
-    return bool(column.doubt or node in examined.planned.nodes or ((rule.is_local or needs) and not is_examined))
+    if column.doubt or node in examined.planned.nodes:
+        return True
+    if not rule.is_local and {*rule.needs} <= {"cluster"}:
+        return False  # the rule needs no examination
+    examination = column.published.examination
+    if examination is None or examination.cut:
+        return True
+    return any(gap.kind != Unread.LVM or "lvm" in rule.needs for gap in examination.gaps())
 
 
 def _hidden(code: str, examined: Examined) -> LunsByNode:
@@ -437,11 +458,11 @@ def _hidden(code: str, examined: Examined) -> LunsByNode:
 
 def without(mute: Mute, places: Mapping[str, Collection[str]]) -> Mute | None:
     """Return an acceptance without some of its places, None if it has no others."""
-    left = {node: rest for node, luns in _whole(mute).items() if (rest := luns.difference(places.get(node, ())))}
-    affected = (
-        part
-        for each in mute.affected
-        for part in grouped({node: each.luns & left[node] for node in each.nodes if node in left}, each.paths)
-        if part.luns or not each.luns
-    )
-    return replace(mute, affected=tuple(affected)) if left else None
+    left = _places_without(mute, places)
+    if not left:
+        return None
+    affected: list[Affected] = []
+    for block in mute.affected:
+        luns = {node: block.luns & left[node] for node in block.nodes if node in left}
+        affected += (part for part in grouped(luns, block.paths) if part.luns or not block.luns)
+    return replace(mute, affected=tuple(affected))

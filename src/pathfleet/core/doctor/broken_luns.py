@@ -29,6 +29,7 @@ READ_ONLY_IN_USE = "luns-read-only-in-use"
 SUSPENDED = "luns-suspended"
 #: The finding about a LUN of a shared storage that a node lacks, but has not lost.
 NOT_MAPPED = "storage-not-mapped"
+_WITHOUT_MAP = "luns-without-map"
 #: The findings about flags that are a problem even if all paths work.
 _CODES = {
     Flag.SUSPENDED: SUSPENDED,
@@ -85,35 +86,62 @@ def broken(
     troubled = [node for node in columns if known is None or known.get(node)]
     for node in in_order({*troubled, *facts}):
         column = columns.get(node)
-        found = known.get(node, {}) if known is not None else cells(column, expectations) if column else {}
+        reported = known.get(node, {}) if known else {}
+        if known is None and column:
+            reported = cells(column, expectations)
         newer = {wwid: cell for wwid, cell in _examined(facts.get(node)).items() if _is_news(cell, wwid, column)}
-        told = column.published.examination if column else None
-        unmapped = {lun: each.faults for each in (told.not_mapped if told else ()) for lun in split(each.luns)}
-        # causes need paths, which only multipathd reports
-        left = told.not_logged_in if told and column and column.daemon == Daemon.NOT_RUNNING else None
-        untried = {lun for each in (left.lacking if left else ()) for lun in split(each.luns)}
-        for wwid, cell in {**found, **newer}.items():
-            is_bare = (
-                cell.state is State.MISSING and column and wwid in column.had and column.had[wwid].state == NO_MAP
-            )
-            if is_bare and unmapped and (faults := unmapped.get(mark(wwid))):
-                why = reasons(faults)
-                yield Broken("luns-without-map", wwid, node, why, why, cell.since, bool(cell.paths_total), 0, faults)
-                continue
-            if cell.state is State.MISSING and column and _is_only_learned(wwid, column, expectations):
-                yield Broken(NOT_MAPPED, wwid, node, cell.reason, cell.reason, has_paths=False)
-                continue
-            for code in ("luns-without-map",) if is_bare else _codes(cell):
+        yield from _Node(node, column, expectations).broken(reported, newer, explained)
+
+
+class _Node:
+    """A node with the maps and logins that its last boot left out. These name their LUNs by marks."""
+
+    def __init__(self, name: str, column: Column | None, expectations: Expectations) -> None:
+        self._name = name
+        self._column = column
+        self._expectations = expectations
+        self._unmapped: dict[str, tuple[Fault, ...]] = {}
+        self._untried: dict[str, NotLoggedIn] = {}
+        if column and (examination := column.published.examination):
+            self._unmapped = {lun: group.faults for group in examination.not_mapped for lun in split(group.luns)}
+            logins = examination.not_logged_in
+            if logins and column.daemon == Daemon.NOT_RUNNING:  # causes need paths, which only multipathd reports
+                self._untried = {lun: logins for group in logins.lacking for lun in split(group.luns)}
+
+    def broken(
+        self, reported: Mapping[str, Cell], newer: Mapping[str, Cell], explained: Mapping[str, LunsByNode]
+    ) -> Iterator[Broken]:
+        """Yield the problems of these cells, unless a cause has `explained` their code on this node."""
+        column, node = self._column, self._name
+        for wwid, cell in {**reported, **newer}.items():
+            codes = _codes(cell)
+            if column and cell.state is State.MISSING:
+                if wwid in column.had and column.had[wwid].state == NO_MAP:
+                    codes = (_WITHOUT_MAP,)
+                elif _is_only_learned(wwid, column, self._expectations):
+                    yield Broken(NOT_MAPPED, wwid, node, cell.reason, cell.reason, has_paths=False)
+                    continue
+            for code in codes:
                 if code in explained and wwid in explained[code].get(node, ()):
                     continue
-                if left and code == "luns-missing" and mark(wwid) in untried:
-                    why = f"the node has not logged in since its restart: {reasons(left.faults, left.more)}"
-                    yield Broken(code, wwid, node, why, why, cell.since, has_paths=False, left_out=left)
-                else:
-                    is_reported = wwid not in newer
-                    common = common_reason(cell, wwid, column, expectations) if column and is_reported else cell.reason
-                    paths = bool(cell.paths_total), cell.paths_active or 0
-                    yield Broken(code, wwid, node, common, cell.reason, cell.since, *paths)
+                if (self._unmapped or self._untried) and (left_out := self._by_boot(code, wwid, cell)):
+                    yield left_out
+                    continue
+                common = cell.reason
+                if column and wwid not in newer:
+                    common = common_reason(cell, wwid, column, self._expectations)
+                paths = cell.paths_active or 0
+                yield Broken(code, wwid, node, common, cell.reason, cell.since, bool(cell.paths_total), paths)
+
+    def _by_boot(self, code: str, wwid: str, cell: Cell) -> Broken | None:
+        """Return a problem with the settings that made the boot leave its LUN out, None if there are none."""
+        if code == _WITHOUT_MAP and (faults := self._unmapped.get(mark(wwid))):
+            why = reasons(faults)
+            return Broken(code, wwid, self._name, why, why, cell.since, bool(cell.paths_total), faults=faults)
+        if code == "luns-missing" and (logins := self._untried.get(mark(wwid))):
+            why = f"the node has not logged in since its restart: {reasons(logins.faults, logins.more)}"
+            return Broken(code, wwid, self._name, why, why, cell.since, has_paths=False, left_out=logins)
+        return None
 
 
 def _is_only_learned(wwid: str, column: Column, expectations: Expectations) -> bool:

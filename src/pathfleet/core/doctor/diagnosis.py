@@ -19,7 +19,7 @@ from pathfleet.core.doctor.problems.short_ids import by_short_id, long_id, short
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.current.cluster import check_failed
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.examination import mark
+from pathfleet.core.report.examination import LocalMatch, mark
 from pathfleet.core.text.typed_names import hint, in_order
 from pathfleet.core.text.words import shortened
 from pathfleet.core.use.contents import unwatched_pools
@@ -106,33 +106,47 @@ def _node_by_node(found: Iterable[Problem]) -> Iterator[Problem]:
 
 def acceptance(problem: Problem, examined: Examined, until: int, reason: str) -> Mute:
     """Return the mute that covers a problem until it gets worse. `mutes.FOREVER` stands for no date."""
-    paths = {(each.node, each.wwid): each.paths for each in examined.broken if each.code == problem.code}
-    luns: dict[int, dict[str, set[str]]] = {}
-    for each in problem.cells if not problem.cause else ():
-        for node, wwid in product(each.nodes, each.luns):
-            luns.setdefault(paths.get((node, wwid), 0), {}).setdefault(node, set()).add(wwid)
-    by_count = (grouped({node: frozenset(wwids) for node, wwids in of.items()}, count) for count, of in luns.items())
-    whole = () if problem.cause else problem.luns
-    if problem.kind == "cause" and (cause := examined.cause_of(problem)):
-        whole = cause.luns
-    affected = [each for of in by_count for each in of] or [Affected(frozenset(problem.nodes), frozenset(whole))]
-    subject = problem.subject if problem.cause else problem.id.removeprefix(f"{problem.code}:")
-    rule = rule_of(problem.code)
+    affected = _affected(problem, examined)
     published = [match for node, match in examined.published.get(problem.code, ()) if node in problem.nodes]
+    subject = problem.subject if problem.cause else problem.id.removeprefix(f"{problem.code}:")
     is_of_luns = problem.id.removesuffix(":advice") == problem.code or problem.id.startswith(f"{problem.code}:muted:")
     if is_of_luns or any(match.kind == "lun" and match.key for match in published):
         # all LUNs of a rule; the subject tells this acknowledgment from those of other LUNs
-        cells = sorted((node, wwid) for each in affected for node in each.nodes for wwid in each.luns)
+        cells = sorted(cell for block in affected for cell in product(block.nodes, block.luns))
         subject = f"luns-{long_id(repr(cells))[:5]}"
-    evidence = tuple(sorted({mark(match.seen) for match in published if match.kind == "node" and not rule.is_advice}))
-    if PARTS in rule.groups:
-        evidence = tuple(sorted({sign for match in rule.matches(examined) for sign in rule.marks(match.seen)}))
-    if ITEMS in rule.groups:
-        texts = [match.seen for match in rule.matches(examined) if set(match.nodes) <= set(problem.nodes)]
-        evidence = tuple(sorted({sign for text in texts for sign in rule.marks(text)}))
+    evidence = _accepted_evidence(problem, published, examined)
+    return Mute(problem.code, until, reason, subject, affected, accepted=problem.severity, evidence=evidence)
+
+
+def _affected(problem: Problem, examined: Examined) -> tuple[Affected, ...]:
+    """Return the nodes and LUNs of a problem, grouped by their usable paths. The loss of another one is worse."""
+    paths = {(cell.node, cell.wwid): cell.paths for cell in examined.broken if cell.code == problem.code}
+    by_paths: dict[int, dict[str, set[str]]] = {}
+    for cells in () if problem.cause else problem.cells:
+        for node, wwid in product(cells.nodes, cells.luns):
+            by_paths.setdefault(paths.get((node, wwid), 0), {}).setdefault(node, set()).add(wwid)
+    affected: list[Affected] = []
+    for count, luns in by_paths.items():
+        affected += grouped({node: frozenset(wwids) for node, wwids in luns.items()}, count)
+    if affected:
+        return tuple(affected)
+    if problem.kind == "cause" and (cause := examined.cause_of(problem)):
+        return (Affected(frozenset(problem.nodes), frozenset(cause.luns)),)
+    return (Affected(frozenset(problem.nodes), frozenset(() if problem.cause else problem.luns)),)
+
+
+def _accepted_evidence(problem: Problem, published: Iterable[LocalMatch], examined: Examined) -> tuple[str, ...]:
+    """Return the checksums of what a problem rests on now. Other evidence is another fault."""
+    rule = rule_of(problem.code)
     if problem.code == IO_FAILED:
-        evidence = acknowledging.evidence(problem, examined)
-    return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity, evidence=evidence)
+        return acknowledging.evidence(problem, examined)
+    if ITEMS in rule.groups:
+        matches = [match for match in rule.matches(examined) if set(match.nodes) <= set(problem.nodes)]
+    elif PARTS in rule.groups:
+        matches = [*rule.matches(examined)]
+    else:
+        return tuple(sorted({mark(match.seen) for match in published if match.kind == "node" and not rule.is_advice}))
+    return tuple(sorted({sign for match in matches for sign in rule.marks(match.seen)}))
 
 
 def unchecked(examined: Examined) -> tuple[Unchecked, ...]:

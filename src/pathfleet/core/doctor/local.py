@@ -44,45 +44,73 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
     # reports have the flags, and are newer
     maps = facts.maps and tuple(replace(map_, flags=()) if map_.flags else map_ for map_ in facts.maps)
     examined = replace(context or Examined(facts.time), facts={facts.node: replace(facts, maps=maps)}, mutes=())
-    (found, failed), lacks = run(examined, (rule for rule in RULES if rule.is_local)), lacking(facts)
-    evident = _without_lvm(found, examined, facts.node)
-    matches = [
-        LocalMatch(
+    found, failed = run(examined, (rule for rule in RULES if rule.is_local))
+    mapped = {map_.wwid for map_ in facts.maps or ()}
+    details = {(rule.code, match.subject): match.evidence.detail or match.evidence.common for rule, match in found}
+    matches = [*_grouped(_own_matches(found, examined, facts), mapped, details)]
+    if before:
+        matches += _unchecked_matches(before, matches, facts)
+    shared_groups = set(map(shared_group, examined.storages.storages.values()))
+    return replace(
+        _with_gaps(_traits(facts, examined), facts, failed),
+        boot=examined.next_boots.get(facts.node),
+        bypassed=_bypassed(matches, examined.earlier, mapped),
+        matches=tuple(sorted(matches, key=lambda match: (match.advice, SEVERITIES.index(match.severity)))),
+        group_backups={group: backup for group, backup in facts.group_backups.items() if group in shared_groups},
+    )
+
+
+def _own_matches(found: Collection[tuple[Rule, Match]], examined: Examined, facts: NodeFacts) -> Iterator[LocalMatch]:
+    """Yield the matches about this node alone, in the form in which it publishes them."""
+    lacks = lacking(facts)
+    without_lvm = _without_lvm(found, examined, facts.node)
+    for rule, match in found:
+        if match.nodes != (facts.node,) or match.kind == "cause":
+            continue
+        names = {key: name for key, name in match.names.items() if key in FILLED_BY_NODES and len(name) <= TEXT_LIMIT}
+        severity = match.severity or rule.severity
+        unused = lacks | {"lvm"} if (rule.code, match.subject) in without_lvm else lacks
+        yield LocalMatch(
             rule.code,
-            match.severity or rule.severity,
+            severity,
             match.kind,
             shortened(match.subject, SUBJECT_LIMIT),
             shortened(match.seen, TEXT_LIMIT),
-            {key: name for key, name in match.names.items() if key in FILLED_BY_NODES and len(name) <= TEXT_LIMIT},
-            _used(rule, lacks | {"lvm"} if (rule.code, match.subject) in evident else lacks),
+            names,
+            used=tuple(need for need in rule.needs if need not in unused),
             advice=rule.is_advice or match.is_advice,
             key=match.key,
         )
-        for rule, match in found
-        if match.nodes == (facts.node,) and match.kind != "cause"
-    ]
-    mapped = {map_.wwid for map_ in facts.maps or ()}
-    details = {(rule.code, match.subject): match.evidence.detail or match.evidence.common for rule, match in found}
-    matches = [*_grouped(matches, mapped, details)]
-    new = {(each.code, each.subject) for each in matches}
-    earlier = (each for each in (before.matches if before else ()) if not lacks.isdisjoint(each.used))
-    matches += [each for each in earlier if (each.code, each.subject) not in new]
-    gaps = sorted(facts.unexamined, key=lambda each: not each.counts)[:_UNEXAMINED_LIMIT]
-    unexamined = [(each.what, each.why) for each in gaps]
-    uncounted = {each.what for each in gaps}.difference(each.what for each in gaps if each.counts)
-    unexamined += [(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
-    bypassed = [each.subject for each in matches if each.code in _BYPASSING and each.subject]
-    bypassed += examined.earlier.bypassed if examined.earlier else ()
-    shared_groups = set(map(shared_group, examined.storages.storages.values()))
+
+
+def _unchecked_matches(before: Examination, current: Iterable[LocalMatch], facts: NodeFacts) -> list[LocalMatch]:
+    """Return the earlier matches that were not found again, and rest on facts that cannot be read now."""
+    lacks = lacking(facts)
+    found_again = {(match.code, match.subject) for match in current}
+    absent = (match for match in before.matches if (match.code, match.subject) not in found_again)
+    return [match for match in absent if not lacks.isdisjoint(match.used)]
+
+
+def _bypassed(matches: Iterable[LocalMatch], earlier: Examination | None, mapped: set[str]) -> tuple[str, ...]:
+    """Return the LUNs that were used through one of several disks, and have had no map since."""
+    luns = [match.subject for match in matches if match.code in _BYPASSING and match.subject]
+    if earlier:
+        luns += earlier.bypassed
+    unmapped = [wwid for wwid in dict.fromkeys(luns) if wwid not in mapped]
+    return tuple(sorted(unmapped[:_BYPASSED_LIMIT]))
+
+
+def _with_gaps(result: Examination, facts: NodeFacts, failed: Collection[tuple[Rule, Exception]]) -> Examination:
+    """Return a result with the facts that could not be read, and the rules that failed."""
+    gaps = sorted(facts.unexamined, key=lambda gap: not gap.counts)[:_UNEXAMINED_LIMIT]
+    uncounted = {gap.what for gap in gaps} - {gap.what for gap in gaps if gap.counts}
+    texts = [(gap.what, gap.why) for gap in gaps]
+    texts += [(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
     return replace(
-        _traits(facts, examined),
-        boot=examined.next_boots.get(facts.node),
-        bypassed=tuple(sorted([wwid for wwid in dict.fromkeys(bypassed) if wwid not in mapped][:_BYPASSED_LIMIT])),
-        matches=tuple(sorted(matches, key=lambda each: (each.advice, SEVERITIES.index(each.severity)))),
-        unexamined=tuple((shortened(what), shortened(why, 300)) for what, why in unexamined),
+        result,
+        unexamined=tuple((shortened(what), shortened(why, 300)) for what, why in texts),
         kinds=(*(gap.kind for gap in gaps), *(Unread.OTHER for _ in failed)),
         uncounted=tuple(sorted(map(shortened, uncounted))),
-        group_backups={group: backup for group, backup in facts.group_backups.items() if group in shared_groups},
     )
 
 
@@ -98,11 +126,6 @@ def _traits(facts: NodeFacts, examined: Examined) -> Examination:
         return current
     kept = {name: text for name, text in earlier.traits.items() if name in (REJECTING, EMPTY)}
     return replace(current, traits=current.traits | kept)
-
-
-def _used(rule: Rule, unused: Collection[str]) -> tuple[str, ...]:
-    """Return the facts that a match rests on."""
-    return tuple(need for need in rule.needs if need not in unused)
 
 
 def _without_lvm(found: Iterable[tuple[Rule, Match]], examined: Examined, node: str) -> set[tuple[str, str]]:

@@ -56,12 +56,13 @@ def _as_one(found: Sequence[Problem], *, with_ids: bool) -> Problem:
     """Return the problem of several nodes, which come in the order in which they fell silent."""
     ordered = sorted(found, key=lambda each: natural(each.nodes[0]))
     names = [each.nodes[0] + f" ({each.short_id})" * bool(with_ids and each.short_id) for each in ordered]
+    nodes = tuple(problem.nodes[0] for problem in ordered)
     first, rest = ordered[0], found[0].silence_remark
     return replace(
         first,
         title=f"{len(found)} nodes do not report{rest}: {first_few(names, _NAMED)}",
-        nodes=tuple(each.nodes[0] for each in ordered),
-        detail=f"The state of the LUNs on {listed(each.nodes[0] for each in ordered)} is unknown.",
+        nodes=nodes,
+        detail=f"The state of the LUNs on {listed(nodes)} is unknown.",
         meaning="",
         remedy="Check what the nodes share, such as power and the network to the cluster store, then their agents. "
         f"Each node has an id of its own, such as `{first.id}`. `pathfleet status --problems` lists all.",

@@ -28,12 +28,9 @@ def traits_of(facts: NodeFacts) -> Examination:
     keys = defaultdict[str, list[str]](list)
     for wwid, checksum in facts.key_checksums.items():
         keys[checksum].append(wwid)
-    settings = defaultdict[str, list[str]](list)
-    for values, wwids in facts.settings:
-        settings[";".join(f"{key}={value[:60].replace(';', ',')}" for key, value in values.items())] += wwids
     texts = {
         examination.IDENTITY: trait(_identities(facts)),
-        examination.SETTINGS: trait(settings),
+        examination.SETTINGS: trait(_settings(facts)),
         examination.KEY_CHECKSUM: trait(keys),
         examination.REJECTING: trait(_rejecting(facts)),
         examination.EMPTY: trait(_empty(facts)),
@@ -44,22 +41,15 @@ def traits_of(facts: NodeFacts) -> Examination:
     traits = {name: text for name, text in texts.items() if text}
     if facts.wwids is not None and facts.maps is not None:
         traits[examination.UNLISTED] = trait({"": {map_.wwid for map_ in facts.maps}.difference(facts.wwids)})
-    # a scan does not help a disk that exists outside of its map
-    mapped = {disk for map_ in facts.maps or () if map_.wwid in facts.unscanned for disk in map_.slaves}
-    short = facts.unscanned.keys() - {disk.wwid for disk in facts.disks or () if disk.device not in mapped}
-    # `node.session.scan = manual` keeps out the other LUNs that a scan would add
-    if short and all(login.scans for login in (facts.boot.logins if facts.boot else ())):
-        ends = sorted({end for wwid in short for end in facts.unscanned[wwid]})
-        hosts = " ".join(f"host{host}" for host in dict(ends))
-        ports = sorted({portal_of(target) for _, target in ends}) if all(target for _, target in ends) else []
-        traits[examination.UNSCANNED] = trait({";".join((hosts, *ports[:_MOST])): short})
-    limits = (of.ctrl_loss_tmo or "" for each in facts.subsystems for of in each.controllers)
+    if unscanned := _unscanned(facts):
+        traits[examination.UNSCANNED] = trait(unscanned)
+    limits = (controller.ctrl_loss_tmo or "" for subsystem in facts.subsystems for controller in subsystem.controllers)
     return Examination(
         VERSION,
         traits=traits,
         iopolicies={each.nqn[:TEXT_LIMIT]: each.iopolicy[:40] for each in facts.subsystems if each.iopolicy},
         initiators=tuple(name[:TEXT_LIMIT] for name in facts.initiator_names[:_MOST]),
-        ctrl_loss_tmo=min((int(each) for each in limits if each.isdecimal()), default=None),
+        ctrl_loss_tmo=min(map(int, filter(str.isdecimal, limits)), default=None),
         networks=facts.failover.networks,
         links=facts.failover.links,
         unmet=unmet(facts),
@@ -67,6 +57,29 @@ def traits_of(facts: NodeFacts) -> Examination:
         nompath=facts.nompath[:TEXT_LIMIT] if facts.daemon == Daemon.NOT_RUNNING else "",
         pathless=facts.pathless,
     )
+
+
+def _settings(facts: NodeFacts) -> dict[str, list[str]]:
+    """Return the LUNs by their settings, which have the form `KEY=VALUE;KEY=VALUE`."""
+    luns = defaultdict[str, list[str]](list)
+    for values, wwids in facts.settings:
+        luns[";".join(f"{key}={value[:60].replace(';', ',')}" for key, value in values.items())] += wwids
+    return luns
+
+
+def _unscanned(facts: NodeFacts) -> dict[str, set[str]]:
+    """Return the LUNs to which a scan would add paths, under `HOSTS;PORTAL;PORTAL`. Empty if no scan is advisable."""
+    if facts.boot and not all(login.scans for login in facts.boot.logins):
+        return {}  # `node.session.scan = manual` keeps out the other LUNs that a scan would add
+    # a scan does not help a disk that exists outside of its map
+    mapped = {disk for map_ in facts.maps or () if map_.wwid in facts.unscanned for disk in map_.slaves}
+    luns = facts.unscanned.keys() - {disk.wwid for disk in facts.disks or () if disk.device not in mapped}
+    if not luns:
+        return {}
+    ends = sorted({end for wwid in luns for end in facts.unscanned[wwid]})
+    hosts = " ".join(f"host{host}" for host in dict(ends))
+    portals = sorted({portal_of(target) for _, target in ends}) if all(target for _, target in ends) else []
+    return {";".join((hosts, *portals[:_MOST])): luns}
 
 
 def has_serial_by_controller(facts: NodeFacts) -> bool:
