@@ -9,13 +9,13 @@ from functools import partial
 import pytest
 
 from pathfleet.agent.maps.baseline import Baseline
-from pathfleet.cluster.doctor.diagnosis import look
 from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.report.report import MapReport
 from pathfleet.store import open_store
 from tests import hostile
 from tests.cli.commands import run, run_beside
+from tests.core.doctor.findings import look
 from tests.core.doctor.published import cause, of, published
 from tests.core.examined import NOW, OTHER, WWID
 from tests.executor.apply_bench import lab, wwid

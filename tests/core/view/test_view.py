@@ -4,7 +4,6 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.cli.view.one_line import verdict
-from pathfleet.cluster.doctor.diagnosis import look
 from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.config import configuration
 from pathfleet.core.config.rollout import applied
@@ -19,6 +18,7 @@ from pathfleet.core.report import log as _log
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.view.view import ROLLOUT_SECONDS, View
 from pathfleet.core.wire.wire import STALE, stamp
+from tests.core.doctor.findings import look
 from tests.core.fabric.san import Fault, San, topology
 from tests.core.views import view_of
 

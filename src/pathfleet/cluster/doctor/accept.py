@@ -210,16 +210,12 @@ class Acceptor:
         if problem.code == IO_FAILED:
             incidents = (await self._look()).view.examined(now).incidents_of(problem)
             since = min((series.start for incident in incidents for series in incident.failure_series), default=now)
-        return AdminAction(
-            now,
-            "acknowledged" if plan.mute else "decommissioned",
-            problem.id,
-            reason=_reason(reason) if reason and reason.strip() else "",
-            until=plan.mute.until if plan.mute and plan.mute.until != FOREVER else None,
-            since=since,
-            nodes=problem.nodes if len(problem.nodes) <= NAMES_KEPT else (),
-            luns=problem.luns if len(problem.luns) <= NAMES_KEPT and not problem.cause else (),
-        )
+        action = AdminAction(now, "acknowledged" if plan.mute else "decommissioned", problem.id, since=since)
+        own_reason = _reason(reason) if reason and reason.strip() else ""
+        until = plan.mute.until if plan.mute and plan.mute.until != FOREVER else None
+        nodes = problem.nodes if len(problem.nodes) <= NAMES_KEPT else ()
+        luns = problem.luns if len(problem.luns) <= NAMES_KEPT and not problem.cause else ()
+        return replace(action, reason=own_reason, until=until, nodes=nodes, luns=luns)
 
     async def _clear_outage(self, problem: Problem, reason: str) -> None:
         """Store that the cause of the outage during a maintenance window is gone."""
@@ -332,9 +328,10 @@ class Acceptor:
         replaced = {new.key, former.key if former and is_renewed else None}
 
         def edit(known: tuple[Mute, ...]) -> tuple[Mute, ...]:
-            # other nodes can have the same problem, and have been accepted before
-            earlier = (each for each in known if each.key == new.key and each.accepted and not problem.cause)
-            affected = dict.fromkeys((*new.affected, *(part for each in earlier for part in each.affected)))
+            affected = dict.fromkeys(new.affected)
+            for mute in known:  # other nodes can have the same problem, and have been accepted before
+                if mute.key == new.key and mute.accepted and not problem.cause:
+                    affected |= dict.fromkeys(mute.affected)
             return (*(each for each in known if each.key not in replaced), replace(new, affected=tuple(affected)))
 
         await mute_file.change_mutes(self._store, int(time.time()), edit)

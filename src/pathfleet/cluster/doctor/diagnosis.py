@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import product, zip_longest
@@ -143,12 +143,9 @@ async def of_other_node(store: Store, node: str, ask: Ask, now: Callable[[], flo
 
 
 def _of_one(node: str, whole: Examined, unexamined: list[Unexamined]) -> Diagnosis:
-    examined = replace(
-        whole,
-        columns={name: each for name, each in whole.columns.items() if name == node},
-        causes=tuple(cause for cause in whole.causes if node in cause.nodes),
-    )
-    return _diagnosis(examined, unexamined, whole)
+    columns = {node: whole.columns[node]} if node in whole.columns else {}
+    causes = tuple(cause for cause in whole.causes if node in cause.nodes)
+    return _diagnosis(replace(whole, columns=columns, causes=causes), unexamined, whole)
 
 
 async def _stored(
@@ -193,34 +190,43 @@ async def _ask(
 
 def _diagnosis(examined: Examined, unexamined: list[Unexamined], whole: Examined | None = None) -> Diagnosis:
     """Return the diagnosis. If `examined` is one node, rules that compare nodes see the `whole` cluster."""
-    facts = examined.facts
     if examined.store_trouble:
         unexamined.append(_unread("the cluster configuration", examined.store_trouble))
-    found, failed = _run(examined, (rule for rule in RULES if not (whole and "cluster" in rule.needs)))
-    if whole:
-        compared, more = _run(whole, (rule for rule in RULES if "cluster" in rule.needs))
-        found += [
-            (rule, match) for rule, match in compared if (facts.keys() | examined.columns.keys()) & {*match.nodes}
-        ]
-        failed += more
-    unexamined += failed
-    for node, of_node in sorted(facts.items()):
-        unexamined += [replace(each, node=node) for each in of_node.unexamined[:_UNEXAMINED_LIMIT]]
-    blind = {node for rule, match in found if rule is no_executor and not match.mute for node in match.nodes}
-    for node, column in examined.columns.items():
-        gaps = [("failed I/O", "no executor responds")] if node in blind else unread_messages(column)
-        unexamined += [Unexamined(*gap, node, counts=node in blind, kind=Unread.OTHER) for gap in gaps]
+    found, failed = _run_on_node(examined, whole) if whole else _run(examined, RULES)
+    unexamined += (*failed, *_gaps_of_nodes(examined, found))
     findings = _findings(found, examined)
     wholes = joined(found, examined)
     shown = [(finding, match) for finding, match in findings if match.mute is None]
+    silenced = [Muted(finding, match.mute) for finding, match in findings if match.mute is not None]
     return Diagnosis(
         [finding for finding, _ in shown],
-        [Muted(finding, match.mute) for finding, match in findings if match.mute is not None],
+        silenced,
         unexamined,
-        sorted(facts),
+        sorted(examined.facts),
         problems=in_turn(problem_of(rule, whole, examined, in_doctor=True) for rule, whole in wholes),
         problem_ids=_problem_ids(shown, wholes),
     )
+
+
+def _run_on_node(examined: Examined, cluster: Examined) -> tuple[list[tuple[Rule, Match]], list[Unexamined]]:
+    """Run the rules on one node. Those that compare nodes run on its cluster, and count if they name the node."""
+    found, failed = _run(examined, (rule for rule in RULES if "cluster" not in rule.needs))
+    compared, failed_to_compare = _run(cluster, (rule for rule in RULES if "cluster" in rule.needs))
+    nodes = examined.facts.keys() | examined.columns.keys()
+    found += [(rule, match) for rule, match in compared if not nodes.isdisjoint(match.nodes)]
+    return found, failed + failed_to_compare
+
+
+def _gaps_of_nodes(examined: Examined, found: Iterable[tuple[Rule, Match]]) -> Iterator[Unexamined]:
+    """Yield the facts and the messages of the kernel that nodes could not read."""
+    for node, facts in sorted(examined.facts.items()):
+        yield from (replace(gap, node=node) for gap in facts.unexamined[:_UNEXAMINED_LIMIT])
+    blind = {node for rule, match in found if rule is no_executor and not match.mute for node in match.nodes}
+    for node, column in examined.columns.items():
+        if node in blind:
+            yield _unread("failed I/O", "no executor responds", node, counts=True)
+        else:
+            yield from (_unread(*gap, node, counts=False) for gap in unread_messages(column))
 
 
 def _problem_ids(
@@ -234,18 +240,11 @@ def _problem_ids(
             own[id(part)] = rows[rule.code, part.subject, part.nodes] = problem_id
         for code, wwid in product(rule.muted_with, whole.luns) if whole.mute is None else ():
             same[code, wwid, whole.nodes] = problem_id
-    return tuple(
-        rows.get(match.row) if match.row else own.get(id(match)) or same.get((found.code, found.subject, found.nodes))
-        for found, match in shown
-    )
-
-
-def look(
-    examined: Examined, *, without: Collection[str] = ()
-) -> tuple[list[tuple[Finding, Mute | None]], list[Unexamined]]:
-    """Return all findings with their mutes, and the rules that failed. Current failures come first, by severity."""
-    found, failed = _run(examined, (rule for rule in RULES if rule.code not in without))
-    return [(finding, match.mute) for finding, match in _findings(found, examined)], failed
+    ids = []
+    for finding, match in shown:
+        repeated = same.get((finding.code, finding.subject, finding.nodes))
+        ids.append(rows.get(match.row) if match.row else own.get(id(match)) or repeated)
+    return tuple(ids)
 
 
 def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Match]], list[Unexamined]]:

@@ -42,7 +42,7 @@ async def unmute(store: Store, code: str, subject: str | None, consent: Consent)
 
         seen = await live.look(store)
         parts = seen.fabric.stored_notes.owners(subject)  # its cause may have ended
-        named = (each for each in stored if each and (each in parts or each.partition(":")[2] in parts))
+        named = (name for name in filter(None, stored) if name in parts or name.partition(":")[2] in parts)
         subject = next(named, None) or mute_subjects.meant(subject, code, seen.view.examined(int(time.time())))[0]
     what = mute_text(code, subject)
     plan = ChangePlan(changes=(f"unmute {what}",))

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster.doctor.diagnosis import look
 from pathfleet.core.doctor.findings import Examined, Finding
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport, Report
+from tests.core.doctor.findings import look
 from tests.core.doctor.published import NODES, cause, of, published
 from tests.core.examined import NOW, OTHER, SIZE, WWID, column, facts, healthy, info, map_
 
