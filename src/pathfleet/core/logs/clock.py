@@ -182,7 +182,8 @@ def period_text(first: int, last: int) -> str:
 
 def undated_period(events: Iterable[Event]) -> str | None:
     """Return the times that lack a year or zone, such as `at Dec 31 06:40:01`. None if there are none."""
-    times = [time for event in events if not event.is_dated for time in (event.first, event.last) if time is not None]
+    undated = (event for event in events if not event.is_dated)
+    times = [time for event in undated for time in (event.first, event.last) if time is not None]
     if not times:
         return None
     last = max(times)

@@ -30,14 +30,10 @@ def failure_of(errors: Sequence[tuple[LunError, Iterable[User]]]) -> FailedIo:
     if unexplained:
         users.append(User(*UNKNOWN_USER, frozenset(unexplained)))
     dated = [error.harm for error, _ in errors if error.harm.is_dated]
-    return FailedIo(
-        start=min((harm.first or 0 for harm in dated), default=0),
-        end=max((harm.last or 0 for harm in dated), default=0),
-        times=1,
-        users=joined_users(users),
-        events=joined_events(event for error, _ in errors for event in error.events),
-        lost_paths=False,
-    )
+    start = min((harm.first or 0 for harm in dated), default=0)
+    end = max((harm.last or 0 for harm in dated), default=0)
+    events = joined_events(event for error, _ in errors for event in error.events)
+    return FailedIo(start=start, end=end, times=1, users=joined_users(users), events=events, lost_paths=False)
 
 
 def adds_to(known: FailedIo, new: FailedIo) -> bool:

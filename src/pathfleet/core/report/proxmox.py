@@ -130,14 +130,12 @@ def read(value: bytes, before: Status | None = None) -> Status:
         published = msgspec.structs.replace(published, luns=before.published.luns)
         return msgspec.structs.replace(before, published=published, report=Report(before.report.maps, published.time))
     luns = {lun.wwid: lun for lun in published.luns or () if lun.wwid}
-    maps = {wwid: lun for wwid, lun in luns.items() if not lun.native and lun.state != MISSING}
-    return Status(
-        published,
-        Report({wwid: _map(lun) for wwid, lun in maps.items()}, published.time),
-        {wwid: _detail(lun) for wwid, lun in luns.items() if lun.name or lun.paths_total < lun.paths_expected},
-        {wwid: _map(lun) for wwid, lun in luns.items() if lun.native and lun.state != MISSING},
-        frozenset(wwid for wwid, lun in luns.items() if lun.state == MISSING),
-    )
+    missing = frozenset(wwid for wwid, lun in luns.items() if lun.state == MISSING)
+    present = [lun for lun in luns.values() if lun.state != MISSING]
+    maps = {lun.wwid: _map(lun) for lun in present if not lun.native}
+    namespaces = {lun.wwid: _map(lun) for lun in present if lun.native}
+    details = {wwid: _detail(lun) for wwid, lun in luns.items() if lun.name or lun.paths_total < lun.paths_expected}
+    return Status(published, Report(maps, published.time), details, namespaces, missing)
 
 
 def _map(lun: Lun) -> MapReport:

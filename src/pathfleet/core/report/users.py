@@ -220,50 +220,59 @@ def encode(users: Iterable[User], start: int, unseen: str | None = None, *, limi
 
 def encode_report(report: Users, *, limit: int = wire.VALUE_LIMIT) -> bytes:
     """Return the value. Where room is short, the oldest disks of plug-ins go first, then instances, guests last."""
-    kept, ended = _in_order(report.users), _in_order(report.ended)
-    total = len(kept) + len(ended)
-    last_guests = _in_order(report.last_guests)
-    disks = sorted(report.plugin_disks, key=lambda disk: -disk.time)
+    total = len(report.users) + len(report.ended)
+    disks = tuple(sorted(report.plugin_disks, key=lambda disk: -disk.time))
+    kept = replace(report, users=_in_order(report.users), ended=_in_order(report.ended), plugin_disks=disks)
+    kept = replace(kept, last_guests=_in_order(report.last_guests))
     while True:
-        luns = sorted({wwid for user in (*kept, *ended, *last_guests) for wwid in user.luns})
-        places = {wwid: place for place, wwid in enumerate(luns)}
-        readers = tuple(
-            (row, tuple(sorted(places[wwid] for wwid in user.only_reads & user.luns)))
-            for row, user in enumerate(kept)
-            if user.only_reads
-        )
-        plain = _Value(
-            VERSION,
-            report.start,
-            tuple(places),
-            _rows(kept, places),
-            cut=total - len(kept) - len(ended),
-            ended=_rows(ended, places) or UNSET,
-            last_guests=_rows(last_guests, places) or UNSET,
-            unseen=report.unseen,
-            readers=readers or UNSET,
-            by_open_devices=report.by_open_devices or UNSET,
-            plugin_disks=tuple(disks) or UNSET,
-            by_map_name=tuple(places[wwid] for wwid in luns if wwid in report.by_map_name) or UNSET,
-            by_other_name=tuple(places[wwid] for wwid in luns if wwid in report.by_other_name) or UNSET,
-            states=_states_of(kept, report.states) or UNSET,
-        )
-        instances = tuple(user.instance for user in kept)
+        plain = _value(kept, cut=total - len(kept.users) - len(kept.ended))
+        instances = tuple(user.instance for user in kept.users)
         forms = [replace(plain, instances=instances), plain] if any(instances) else [plain]
-        for form in forms[:1] if disks else forms:
+        for form in forms[:1] if kept.plugin_disks else forms:
             value = msgspec.json.encode(form, order="sorted")
             if len(value) < limit:
                 return value
-        if disks:
-            disks = disks[: len(disks) * 9 // 10]
-        elif last_guests:
-            last_guests = last_guests[: len(last_guests) // 2]
-        elif ended:
-            ended = ended[: len(ended) // 2]
-        else:
-            guests = sum(user.kind == GUEST for user in kept)
-            spared = guests if guests < len(kept) else 0  # one other user can have too many LUNs for the value
-            kept = kept[: max(len(kept) * 9 // 10, spared)]
+        kept = _shortened(kept)
+
+
+def _shortened(report: Users) -> Users:
+    """Return a report without some of its least important rows."""
+    if disks := report.plugin_disks:
+        return replace(report, plugin_disks=disks[: len(disks) * 9 // 10])
+    if report.last_guests:
+        return replace(report, last_guests=report.last_guests[: len(report.last_guests) // 2])
+    if report.ended:
+        return replace(report, ended=report.ended[: len(report.ended) // 2])
+    guests = sum(user.kind == GUEST for user in report.users)
+    spared = guests if guests < len(report.users) else 0  # one other user can have too many LUNs for the value
+    return replace(report, users=report.users[: max(len(report.users) * 9 // 10, spared)])
+
+
+def _value(report: Users, cut: int) -> _Value:
+    """Return the stored form without instances. It names each LUN by its place in one list."""
+    luns = sorted({wwid for user in (*report.users, *report.ended, *report.last_guests) for wwid in user.luns})
+    places = {wwid: place for place, wwid in enumerate(luns)}
+
+    def places_of(wwids: Iterable[str]) -> tuple[int, ...]:
+        return tuple(sorted(places[wwid] for wwid in wwids if wwid in places))
+
+    readers = [(row, user.only_reads & user.luns) for row, user in enumerate(report.users) if user.only_reads]
+    return _Value(
+        VERSION,
+        report.start,
+        tuple(places),
+        _rows(report.users, places),
+        cut=cut,
+        ended=_rows(report.ended, places) or UNSET,
+        last_guests=_rows(report.last_guests, places) or UNSET,
+        unseen=report.unseen,
+        readers=tuple((row, places_of(wwids)) for row, wwids in readers) or UNSET,
+        by_open_devices=report.by_open_devices or UNSET,
+        plugin_disks=report.plugin_disks or UNSET,
+        by_map_name=places_of(report.by_map_name) or UNSET,
+        by_other_name=places_of(report.by_other_name) or UNSET,
+        states=_states_of(report.users, report.states) or UNSET,
+    )
 
 
 def _states_of(users: Iterable[User], states: GuestStates | None) -> GuestStates | None:
@@ -277,8 +286,8 @@ def _states_of(users: Iterable[User], states: GuestStates | None) -> GuestStates
     return GuestStates(tuple(stuck), tuple(unknown), tuple(resumed))
 
 
-def _in_order(users: Iterable[User]) -> list[User]:
-    return sorted(users, key=lambda user: (rank(user.kind), natural(user.name)))
+def _in_order(users: Iterable[User]) -> tuple[User, ...]:
+    return tuple(sorted(users, key=lambda user: (rank(user.kind), natural(user.name))))
 
 
 def _rows(users: Iterable[User], places: Mapping[str, int]) -> tuple[_Row, ...]:

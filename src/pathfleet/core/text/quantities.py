@@ -85,9 +85,10 @@ def lacks_unit(text: str) -> bool:
 def duration(text: str) -> int | None:
     """Return the seconds of a duration such as `90min` or `1h 30m`, None for another text."""
     spans = _SPAN.findall(text)
-    # for journalctl, M is a month
-    if not spans or _SPAN.sub("", text) or any(unit == "M" or unit.lower() not in _SECONDS for _, unit in spans):
+    if not spans or _SPAN.sub("", text):
         return None
+    if any(unit == "M" or unit.lower() not in _SECONDS for _, unit in spans):
+        return None  # for journalctl, M is a month
     return int(sum(Fraction(number) * _SECONDS[unit.lower()] for number, unit in spans))
 
 

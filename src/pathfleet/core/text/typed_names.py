@@ -120,19 +120,20 @@ def parts(text: str, known: Mapping[str, str | None]) -> list[str]:
     """Return the ids of all parts with this id or name. `known` has the name, if any, for each id."""
     for form in (str, part_key):
         wanted = form(text)
-        found = [id_ for id_ in known if form(id_) == wanted] or [
-            id_ for id_, named in known.items() if named and form(named) == wanted
-        ]
-        if found:
-            return found
+        if by_id := [id_ for id_ in known if form(id_) == wanted]:
+            return by_id
+        if by_name := [id_ for id_, name in known.items() if name and form(name) == wanted]:
+            return by_name
     return []
 
 
 def behind_portal(text: str, ports: Mapping[str, str]) -> list[str]:
     """Return the ids of all ports at `ADDRESS` or `ADDRESS:PORT`. `ports` has the name for each id."""
     address, port = _portal(text.strip())
+    if address is None:
+        return []
     places = {id_: _portal(named.rpartition("@")[2]) for id_, named in ports.items()}
-    return [id_ for id_, place in places.items() if address and place[0] == address and port in (None, place[1])]
+    return [id_ for id_, (host, own_port) in places.items() if host == address and port in (None, own_port)]
 
 
 def _portal(text: str) -> tuple[str | None, str | None]:
@@ -147,7 +148,7 @@ def _portal(text: str) -> tuple[str | None, str | None]:
 def hint(text: str, known: Iterable[str | None], key: Callable[[str], str] = part_key) -> str:
     """Return ` (did you mean NAME?)` for the most similar name, or nothing if none is similar."""
     wanted = key(text[:256])
-    names = {key(each): each for each in in_order({each for each in known if each and each != text})}
+    names = {key(name): name for name in in_order({*filter(None, known)} - {text})}
     pieces = {wanted[start : start + 3] for start in range(len(wanted))}
     likely = nlargest(_COMPARED, names, key=lambda each: sum(piece in each for piece in pieces))
     from difflib import get_close_matches  # noqa: PLC0415 - only a mistake needs it

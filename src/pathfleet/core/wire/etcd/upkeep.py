@@ -85,18 +85,18 @@ def spare(working: int, voters: int) -> str:
 
 def outdated(endpoints: Collection[str], servers: Sequence[Server]) -> str | None:
     """Return in words how the endpoints of a node differ from the members. One without a vote may be missing."""
-    lacking = [each.label for each in servers if each.votes and each.named and each.named not in endpoints]
-    gone = [each for each in endpoints if each not in {server.named for server in servers}]
-    parts = [f"lacks the member {name}" for name in lacking] + [f"has {each}, which is no member" for each in gone]
+    started = [server for server in servers if server.named]
+    lacking = [server.label for server in started if server.votes and server.named not in endpoints]
+    gone = [endpoint for endpoint in endpoints if endpoint not in {server.named for server in servers}]
+    parts = [f"lacks the member {name}" for name in lacking] + [f"has {name}, which is no member" for name in gone]
     return ", and ".join(parts) or None
 
 
 def is_calm(servers: Sequence[Server], quota: int) -> bool:
     """Return whether all members work, and nothing will be due soon."""
-    return all(
-        each.state == "up" and not each.alarms and each.used < quota * _COMPACT / 2 and each.size < quota * _LARGE
-        for each in servers
-    )
+    if any(server.state != "up" or server.alarms for server in servers):
+        return False
+    return all(server.used < quota * _COMPACT / 2 and server.size < quota * _LARGE for server in servers)
 
 
 def needs_compaction(servers: Sequence[Server], quota: int, *, is_leader: bool) -> bool:
@@ -140,9 +140,11 @@ def to_defragment(servers: Sequence[Server], quota: int, done: Collection[str] =
     if CORRUPT in found or not can_pause or is_unsure or behind(servers):
         return None
     least = quota * (_WORTH_IN_ALARM if is_full else _WORTH)
-    large = (each for each in up if each.size > quota * _LARGE)
-    due = (each for each in large if each.size - each.used > least or (is_full and each.ident not in done))
-    return min(due, key=lambda each: (each.ident in done, each.leads, each.ident), default=None)
+    large = [server for server in up if server.size > quota * _LARGE]
+    due = [server for server in large if server.size - server.used > least]
+    if is_full:
+        due += (server for server in large if server.ident not in done)
+    return min(due, key=lambda server: (server.ident in done, server.leads, server.ident), default=None)
 
 
 def can_disarm(servers: Sequence[Server], quota: int) -> bool:

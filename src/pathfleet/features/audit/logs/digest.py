@@ -244,7 +244,7 @@ def _described(group: _Group, events: Sequence[Event], step: str | None) -> Mess
     if group.may_be_local and group.kind.role == "answer":
         meaning = f"unless the disk is local, {meaning}"
     times = [time for event in events for time in (event.first, event.last) if time is not None]
-    is_dated = all(event.is_dated for event in events)
+    first, last = (min(times), max(times)) if all(event.is_dated for event in events) else (None, None)
     places = {place for event in events for place in (event.device, event.target.rpartition("@")[2]) if place}
     return MessageGroup(
         events[0].kind,
@@ -252,8 +252,8 @@ def _described(group: _Group, events: Sequence[Event], step: str | None) -> Mess
         step,
         tuple(in_order(places)),
         sum(event.count for event in events),
-        min(times) if is_dated else None,
-        max(times) if is_dated else None,
+        first,
+        last,
         period_text(min(times), max(times)) if times else "",
         all(event.is_over for event in events),
         group.may_be_local,
