@@ -87,9 +87,9 @@ class Causes:
         if former.kind in ("report", "daemon"):
             column = self._live.columns.get(former.name)
             return column is not None and column.is_unheard
-        heir = self._live.fabric.successor(name)
-        return heir is not None and (
-            san_ids.mode_of(heir) is san_ids.Mode.STALLED or former.mode is not san_ids.Mode.STALLED
+        successor = self._live.fabric.successor(name)
+        return successor is not None and (
+            san_ids.mode_of(successor) is san_ids.Mode.STALLED or former.mode is not san_ids.Mode.STALLED
         )
 
     def record(self, db: Connection, ended: Iterable[tuple[CauseEntry, int, str | None]], now: int) -> None:

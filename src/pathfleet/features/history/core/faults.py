@@ -247,12 +247,12 @@ def with_deliveries(
     `context` has the unfiltered outages at the times of `unannounced`, so that no filter changes who was told.
     """
     outages = _with_messages(found.outages, record, now)
-    heirs = _heirs(outages if context is None else _with_messages(context, record, now))
+    superseded_by = _superseding_announcements(outages if context is None else _with_messages(context, record, now))
     others = () if only_theirs else (sent for sent in record.entries if found.since <= sent.time <= found.until)
     places = {sent: place for place, sent in enumerate(dict.fromkeys(others))}
     results = []
     for own in outages:
-        source = heirs.get((own.outage.id, own.outage.start), own)
+        source = superseded_by.get((own.outage.id, own.outage.start), own)
         numbers = tuple(places.setdefault(sent, len(places)) for sent in source.messages)
         reason = _reason_now(own.outage, now) if source.told == "none" else None
         results.append(replace(own.outage, told=source.told, deliveries=numbers, no_alert_reason=reason))
@@ -326,17 +326,17 @@ def _has_end_without_beginning(messages: Sequence[Delivery], end: int) -> bool:
     return messages[place].event == "end" and messages[place].due <= end + _OPEN_SECONDS
 
 
-def _heirs(announcements: Sequence[_Announcement]) -> dict[tuple[str, int], _Announcement]:
+def _superseding_announcements(announcements: Sequence[_Announcement]) -> dict[tuple[str, int], _Announcement]:
     """Return by id and start of each outage without messages the cause under which its loss was announced."""
     announced = [
         (loss, other) for other in announcements if other.told in _BEST_FIRST and (loss := _loss(other.outage))
     ]
-    heirs = {}
+    superseded_by = {}
     for silent in (own.outage for own in announcements if not own.messages and not own.outage.muted):
         own_loss = _loss(silent)
-        if own_loss and (heir := next((other for loss, other in announced if _takes_over(loss, own_loss)), None)):
-            heirs[silent.id, silent.start] = heir
-    return heirs
+        if own_loss and (wider := next((other for loss, other in announced if _takes_over(loss, own_loss)), None)):
+            superseded_by[silent.id, silent.start] = wider
+    return superseded_by
 
 
 def _loss(outage: Outage) -> PastHarm | None:
