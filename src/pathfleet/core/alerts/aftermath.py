@@ -28,7 +28,7 @@ class Aftermath(Struct, frozen=True):
 
 
 def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offsets: Mapping[str, int]) -> Aftermath:
-    """Return what the nodes of an interruption have reported since its start. `offsets`: those of their clocks."""
+    """Return the failed I/O that the nodes of an interruption report. `offsets`: those of their clocks."""
     failed = {}
     unwatched = []
     for node in interruption.nodes:
@@ -37,13 +37,11 @@ def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offs
             unwatched.append(node)
             continue
         start = interruption.start + offsets.get(node, 0)
-        suspects = _failures_since(column.published.failed_io, start - _EARLY_SECONDS, luns_of(interruption, node))
-        # a value that joins several failures does not show which of its users the later ones have hit
-        certain = [
-            failure
-            for failure in suspects
-            if failure.users and (failure.times == 1 or failure.start >= start - _EARLY_SECONDS)
-        ]
+        earliest = start - _EARLY_SECONDS
+        suspects = _failures_since(column.published.failed_io, earliest, luns_of(interruption, node))
+        # a value that joins an older failure with later ones does not show which of its users the later ones have hit
+        recent = (failure for failure in suspects if failure.times == 1 or failure.start >= earliest)
+        certain = [failure for failure in recent if failure.users]
         if certain:
             failed[node] = replace(reduce(both, certain), cut=max(failure.cut for failure in certain))
         elif suspects or not (_has_watched_since(column, start) and _has_paths(column, interruption.luns)):
@@ -52,7 +50,7 @@ def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offs
 
 
 def run_states(guests: Collection[Guest], columns: Mapping[str, Column]) -> dict[Guest, RunState]:
-    """Return the states of some guests. One that has moved since has its new node."""
+    """Return whether each of some guests runs. A guest that has migrated since is listed with its new node."""
     reports = current_users(columns.values()).items()
     present = {(node, user.name) for node, report in reports for user in report.users if user.kind == GUEST}
     by_name = {name: (node, name) for node, name in sorted(present)}
@@ -69,12 +67,14 @@ def luns_of(interruption: Interruption, node: str) -> Collection[str] | None:
 
 
 def _failures_since(value: FailedIo | None, start: int, luns: Collection[str] | None) -> list[FailedIo]:
-    """Return each form in which a node reports failed I/O of some LUNs since a time, with only their users."""
+    """Return a node's failures of I/O since a time, with only the users of some LUNs. They can overlap."""
     if value is None:
         return []
     forms = []
-    for series in (value, *value.failure_series):
-        forms += [series, *filter(None, [series.last]), *(series.unchecked.failures if series.unchecked else ())]
+    for series in (value, *value.failure_series):  # all failures as one, and then those of each reason and array
+        forms += [series, series.last] if series.last else [series]
+        if series.unchecked:
+            forms += series.unchecked.failures
     failures = []
     for failure in forms:
         users = tuple(user for user in failure.users if luns is None or not user.luns.isdisjoint(luns))
@@ -91,7 +91,7 @@ def _has_paths(column: Column, luns: Iterable[str]) -> bool:
 
 def _has_watched_since(column: Column, start: int) -> bool:
     """Return whether a node reports now, and one agent has read its maps and its kernel's messages all the time."""
-    info, log = column.published.info, column.published.log
+    info = column.published.info
     if column.doubt or info is None or info.start > start:
         return False
-    return log is None or log.unread is None
+    return column.published.log is None or column.published.log.unread is None

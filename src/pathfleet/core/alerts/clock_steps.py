@@ -32,16 +32,13 @@ _T = TypeVar("_T", Alert, Interruption, Message, Refusal, RouteState)
 
 def on_this_clock(record: Record, now: Now) -> tuple[Record, Now]:
     """Return the record and the conditions without times that this node's clock cannot have measured."""
-    record = replace(
-        record,
-        alerts={name: _alert(alert, now) for name, alert in record.alerts.items()},
-        messages=tuple(_message(message, now) for message in record.messages),
-        routes={name: _route(state, now) for name, state in record.routes.items()},
-        reminded={name: now.time if _is_ahead(time, now) else time for name, time in record.reminded.items()},
-    )
+    alerts = {name: _corrected_alert(alert, now) for name, alert in record.alerts.items()}
+    messages = tuple(_corrected_message(message, now) for message in record.messages)
+    routes = {name: _corrected_route(state, now) for name, state in record.routes.items()}
+    reminded = {name: now.time if _is_ahead(time, now) else time for name, time in record.reminded.items()}
     if now.has_clock_stepped:
-        now = replace(now, conditions=tuple(_condition(condition, now) for condition in now.conditions))
-    return record, now
+        now = replace(now, conditions=tuple(_with_new_delay(condition, now) for condition in now.conditions))
+    return replace(record, alerts=alerts, messages=messages, routes=routes, reminded=reminded), now
 
 
 def _is_ahead(time: int | None, now: Now) -> bool:
@@ -51,11 +48,13 @@ def _is_ahead(time: int | None, now: Now) -> bool:
 
 
 def _capped(value: _T, fields: Iterable[str], now: Now) -> _T:
+    """Return a value in which each of these times is now if it was in the future."""
     ahead = {field: now.time for field in fields if _is_ahead(getattr(value, field), now)}
     return replace(value, **ahead) if ahead else value
 
 
-def _alert(stored: Alert, now: Now) -> Alert:
+def _corrected_alert(stored: Alert, now: Now) -> Alert:
+    """Return an alert without future times. If it had one, or the clock was set, its duration becomes unknown."""
     alert = _capped(stored, _ALERT_TIMES, now)
     if alert.interruption:
         alert = replace(alert, interruption=_capped(alert.interruption, ("start", "end"), now))
@@ -66,17 +65,20 @@ def _alert(stored: Alert, now: Now) -> Alert:
     return replace(alert, is_mistimed=True)
 
 
-def _condition(condition: Condition, now: Now) -> Condition:
+def _with_new_delay(condition: Condition, now: Now) -> Condition:
+    """Return a warning that begins now, so that a step ahead does not cut its delay short. Errors do not wait."""
     return condition if condition.severity == "error" else replace(condition, since=now.time)
 
 
-def _message(message: Message, now: Now) -> Message:
+def _corrected_message(message: Message, now: Now) -> Message:
+    """Return a waiting message that is not from the future, and that a step ahead does not make expire."""
     if now.has_clock_stepped and now.time - message.time >= _OLD_SECONDS:
         return replace(message, time=now.time)
     return _capped(message, ("time",), now)
 
 
-def _route(state: RouteState, now: Now) -> RouteState:
+def _corrected_route(state: RouteState, now: Now) -> RouteState:
+    """Return the state of a route without future times. A message that was refused in the future is due now."""
     refused = {}
     for message_id, refusal in state.refused.items():
         is_tried_now = _is_ahead(refusal.last, now)

@@ -32,8 +32,9 @@ class ImpactClock:
         self._first_seen: dict[str, float] = {}
 
     def timed(self, conditions: Sequence[Condition], ticks: float) -> tuple[Condition, ...]:
-        """Return all current conditions, with what is overdue of their impact. `ticks`: a monotonic time."""
-        before, self._first_seen = self._first_seen, {}
+        """Return the conditions, each outage with the marks that have waited too long. `ticks`: a monotonic time."""
+        before = self._first_seen
+        self._first_seen = {}
         timed = []
         for condition in conditions:
             if condition.impact is None or condition.muted:
@@ -51,7 +52,7 @@ class Paged:
     """The impact that the open errors among some alerts have announced."""
 
     def __init__(self, alerts: Mapping[str, Alert], now: int) -> None:
-        self._gathering = {name for name, alert in alerts.items() if _is_just_acknowledged(alert, now)}
+        self._just_acknowledged = {name for name, alert in alerts.items() if _is_just_acknowledged(alert, now)}
         self._by_node: dict[str, set[str]] = {}
         self._errors = {name: alert for name, alert in alerts.items() if _is_open_error(alert, now)}
         self._dormant = {name for name, alert in self._errors.items() if is_dormant(alert, alerts)}
@@ -61,15 +62,16 @@ class Paged:
                 self._by_node.setdefault(node, set()).add(name)
 
     def lacks(self, condition: Condition) -> frozenset[str]:
-        """Return the marks of an outage that no open error has."""
+        """Return the marks of an outage that no open error has announced."""
         if condition.impact is None:
             return frozenset()
+        # once it has paged, only further users are news, and not further nodes or LUNs
         lacking = condition.impact.users if condition.id in self._errors else condition.impact.marks
         for name in {name for node in condition.nodes for name in self._by_node.get(node, ())}:
             alert = self._errors[name]
             if name != condition.id and (name in self._dormant or _was_over_before(alert, condition)):
-                continue
-            if not alert.impact and _seems_to_cover(name, alert, condition):
+                continue  # a new outage must not hide behind an alert that is muted or about to end
+            if not alert.impact and _seems_to_cover(name, alert, condition):  # a large record has no `impact`
                 return frozenset()
             lacking -= self._marks[name]
         return lacking
@@ -79,10 +81,10 @@ class Paged:
         return condition.impact is not None and not self.lacks(condition)
 
     def is_overdue(self, condition: Condition) -> bool:
-        """Return whether an outage must be sent now."""
+        """Return whether a part of an outage has waited too long for its diagnosis, and no open error has it."""
         if condition.impact is None or condition.muted or condition.severity != "error":
             return False
-        if condition.id in self._gathering:
+        if condition.id in self._just_acknowledged:
             return False
         return not condition.impact.overdue.isdisjoint(self.lacks(condition))
 
@@ -93,6 +95,7 @@ def _is_just_acknowledged(alert: Alert, now: int) -> bool:
 
 
 def _is_open_error(alert: Alert, now: int) -> bool:
+    """Return whether an error has paged, is not muted, and its end is not due yet."""
     if not alert.message or alert.message == UNPAGED or alert.severity != "error" or alert.muted:
         return False
     return state_of(alert) is State.OPEN or now < entered(alert) + OVER_SECONDS
@@ -106,18 +109,18 @@ def _was_over_before(alert: Alert, condition: Condition) -> bool:
 def _seems_to_cover(name: str, alert: Alert, condition: Condition) -> bool:
     """Return whether an alert without an `impact` has the nodes, guests and LUNs of an outage."""
     luns = alert.items[0].luns if alert.items else ()
-    has_luns = len(luns) in (0, LUNS_KEPT) or set(luns).issuperset(condition.luns)
-    has_nodes = set(alert.nodes).issuperset(condition.nodes)
+    has_luns = len(luns) in (0, LUNS_KEPT) or set(luns).issuperset(condition.luns)  # the list may be dropped or cut
+    has_places = has_luns and set(alert.nodes).issuperset(condition.nodes)
     has_guests = set(alert.marks).issuperset(condition.marks)
     if condition.kind == IO_FAILED:
-        return name == condition.id and has_nodes and has_luns
+        return name == condition.id and has_places
     if name == condition.id:
-        return has_guests or alert.marked is None
-    return bool(luns) and is_of_paths(alert.items[0]) and has_nodes and has_guests and has_luns
+        return has_guests or alert.marked is None  # without announced marks, further guests cannot be recognized
+    return bool(luns) and is_of_paths(alert.items[0]) and has_places and has_guests
 
 
 def scheduled(conditions: Sequence[Condition], paged: Paged) -> list[Condition]:
-    """Return the conditions. Each is overdue and so counts as settled, or else has its earliest time."""
+    """Return the conditions with the time for their message: now if they are overdue, or else `not_before`."""
     settling_since: dict[str, int] = {}
     for condition in conditions:
         if condition.impact and condition.appeared and not condition.settled:
@@ -164,8 +167,8 @@ def undelivered_outages(record: Record, routes: Collection[str]) -> list[Message
     for message in begins:
         for item in filter(_is_outage, message.alerts):
             waiting.setdefault(item.key, set()).update(message.to)
-    keys = {key for key, to in waiting.items() if to.issuperset(routes)}
-    return [message for message in begins if any(item.key in keys for item in message.alerts)]
+    undelivered_keys = {key for key, to in waiting.items() if to.issuperset(routes)}
+    return [message for message in begins if any(item.key in undelivered_keys for item in message.alerts)]
 
 
 def waiting_outages(record: Record) -> list[Message]:
@@ -179,7 +182,7 @@ def _is_outage(item: Item) -> bool:
 
 
 def announced_impact(alert: Alert, condition: Condition) -> str:
-    """Return the `impact` of an alert after a message about its condition."""
+    """Return the `impact` of an alert after a message. Earlier users count only while it is an unmuted error."""
     if condition.impact is None:
         return ""
     earlier = split(alert.impact) if alert.severity == "error" and not alert.muted else []
@@ -202,7 +205,7 @@ def relapsed(alert: Alert, condition: Condition, failed_io: Alert | None) -> Ale
     if not (over_since and condition.impact and failed_io) or failed_io is alert:
         return alert
     if (failed_io.marked or 0) < over_since or set(failed_io.nodes).isdisjoint(condition.nodes):
-        return alert
+        return alert  # no message about failed I/O on its nodes has followed its end
     return replace(alert, marks=(), impact=packed(condition.impact.places))
 
 

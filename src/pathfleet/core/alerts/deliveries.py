@@ -67,7 +67,8 @@ class Delivery(Struct, frozen=True, omit_defaults=True):
 
     def may_name(self, nodes: Iterable[str]) -> bool:
         """Return whether the message can be about one of these nodes."""
-        return not (0 < len(self.nodes) < _NAMES_KEPT and {*self.nodes}.isdisjoint(nodes))
+        lists_all_nodes = 0 < len(self.nodes) < _NAMES_KEPT
+        return not lists_all_nodes or not set(self.nodes).isdisjoint(nodes)
 
 
 class Deliveries(Struct, frozen=True):
@@ -102,26 +103,30 @@ def of_message(
     *,
     targets: tuple[str, ...] | None = None,
 ) -> Delivery:
-    """Return the delivery of a message. Only Proxmox VE has `targets`."""
+    """Return the entry for a message to a route, with its long lists and texts cut. Only Proxmox VE has `targets`."""
     items = message.alerts[:_NAMES_KEPT]
     failed = sorted({wwid for item in message.alerts if item.kind == "io-failed" for wwid in item.luns})
-    return Delivery(
-        now,
-        message.time,
-        route,
-        cut(message.title, _TEXT_KEPT),
-        message.event,
-        message.severity,
-        "unconfirmed" if outcome == "sent" and targets == () else outcome,
-        tuple(item.id for item in items),
-        tuple(dict.fromkeys(item.cause for item in items if item.cause)),
-        tuple(dict.fromkeys(node for item in items for node in item.nodes))[:_NAMES_KEPT],
-        len(message.alerts) - len(items),
-        (targets or ())[:_NAMES_KEPT],
-        error and cut(error, _TEXT_KEPT),
+    causes = dict.fromkeys(item.cause for item in items if item.cause)
+    nodes = dict.fromkeys(node for item in items for node in item.nodes)
+    if outcome == "sent" and targets == ():
+        outcome = "unconfirmed"  # Proxmox VE has taken it, but has named no target
+    delivery = Delivery(
+        time=now,
+        due=message.time,
+        route=route,
+        subject=cut(message.title, _TEXT_KEPT),
+        event=message.event,
+        severity=message.severity,
+        outcome=outcome,
+        problems=tuple(item.id for item in items),
+        causes=tuple(causes),
+        nodes=tuple(nodes)[:_NAMES_KEPT],
+        more=len(message.alerts) - len(items),
+        targets=(targets or ())[:_NAMES_KEPT],
         keys=tuple(item.key[:_KEY_LENGTH] for item in items),
-        failed=tuple(failed) if len(failed) <= _FAILED_KEPT else (),
     )
+    failed_luns = tuple(failed) if len(failed) <= _FAILED_KEPT else ()
+    return replace(delivery, error=error and cut(error, _TEXT_KEPT), failed=failed_luns)
 
 
 def waiting(record: Record) -> Iterator[Delivery]:
@@ -143,7 +148,7 @@ def given_up(delivery: Delivery, error: str, now: int) -> Delivery:
 
 def decode(content: bytes | None, record: Record | None, now: int) -> Deliveries:
     """Return all deliveries. `record` is None if the cluster has never had a route. Raises Malformed."""
-    known = _compared(FORM.read(content), record, now)
+    known = _with_gap_for_unlisted(FORM.read(content), record, now)
     entries = sorted((*known.entries, *waiting(record or Record())), key=lambda entry: entry.time)
     return Deliveries(with_aliases(entries, record or Record()), known.gaps)
 
@@ -153,7 +158,7 @@ def added(
 ) -> bytes | None:
     """Return the file with the deliveries that led from one record to another. Raises LaterRelease."""
     stored = FORM.salvage(content)
-    known = _compared(stored, before, now)
+    known = _with_gap_for_unlisted(stored, before, now)
     if before and after.outages != before.outages:  # any node may have reported that the store failed
         known = _with_gap(known, min(known.until, now), now)
     known = replace(known, entries=(*known.entries, *new), results=_results(after))
@@ -161,7 +166,7 @@ def added(
         return content
     known = replace(known, until=now)
     while len(content := msgspec.json.encode(known)) > _SIZE_LIMIT and known.entries:
-        known = _without(known, known.entries[: len(known.entries) // 10 + 1])
+        known = _without_oldest(known)
     return content
 
 
@@ -179,22 +184,24 @@ def _results(record: Record) -> _Results:
     return {name: (state.accepted or 0, state.lost) for name, state in record.routes.items()}
 
 
-def _compared(known: _File | None, record: Record | None, now: int) -> _File:
-    """Return the file with a gap if routes have results that it lacks."""
-    if known is None:
+def _with_gap_for_unlisted(known: _File | None, record: Record | None, now: int) -> _File:
+    """Return the file with a gap if the record shows that routes have accepted or lost messages that it lacks."""
+    if known is None:  # without a file, all the past is unknown, unless the cluster has never had a route
         return _File(gaps=() if record is None else ((0, now),))
     results = _results(record or Record())
-    ends = [now for name in known.results if name not in results]
+    gap_ends = [now for name in known.results if name not in results]  # the last results of a removed route are gone
     for name, (accepted, lost) in results.items():
-        noted, noted_lost = known.results.get(name, (0, 0))
-        if (accepted, lost) != (noted, noted_lost):
-            ends.append(accepted if accepted > noted and lost == noted_lost else now)
-    return _with_gap(known, min(known.until, *ends), max(ends)) if ends else known
+        listed_accepted, listed_lost = known.results.get(name, (0, 0))
+        if accepted > listed_accepted and lost == listed_lost:
+            gap_ends.append(accepted)
+        elif (accepted, lost) != (listed_accepted, listed_lost):
+            gap_ends.append(now)  # the record has no time for a loss
+    return _with_gap(known, min(known.until, *gap_ends), max(gap_ends)) if gap_ends else known
 
 
-def _without(known: _File, entries: Iterable[Delivery]) -> _File:
-    if not (old := {*entries}):
-        return known
+def _without_oldest(known: _File) -> _File:
+    """Return the file with a gap in place of the oldest tenth of its entries."""
+    old = set(known.entries[: len(known.entries) // 10 + 1])
     left = tuple(entry for entry in known.entries if entry not in old)
     return _with_gap(replace(known, entries=left), 0, max(entry.time for entry in old))
 
@@ -226,7 +233,7 @@ def with_aliases(deliveries: Sequence[Delivery], record: Record) -> tuple[Delive
         for key, problem in zip(delivery.keys, delivery.problems, strict=False):
             ids = open_alerts[delivery.route, key]
             ids.add(problem)
-            alerts.append(ids)
+            alerts.append(ids)  # all deliveries of an alert share this set, so earlier ones get its later ids
             if delivery.event == "end":
                 del open_alerts[delivery.route, key]
         alerts_by_delivery.append(alerts)

@@ -25,15 +25,15 @@ def ended(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
     due = _due(rows, now)
     if not due:
         return rows, []
-    lowered = _lowered(rows, due, now)
+    lowered = _downgraded_rows(rows, due, now)
     closed = due - lowered.keys()
 
     pagers = grouping.pagers(now.routes)
     routes_by_row: dict[str, Collection[str]] = {name: rows[name].to for name in closed}
-    routes_by_row |= {name: pagers.intersection(rows[name].to) for name in lowered}
+    routes_by_row |= {name: pagers.intersection(rows[name].to) for name in lowered}  # for these, the error ends
     eased = {name: rows[name] for name in lowered if not rows[name].part_of}
-    ends = [*_ends(routes_by_row, rows, eased, now)]
-    downgrades = [*_downgrades(lowered, {name: rows[name] for name in closed}, now)]
+    ends = [*_end_messages(routes_by_row, rows, eased, now)]
+    downgrades = [*_downgrade_messages(lowered, {name: rows[name] for name in closed}, now)]
 
     after = {name: row for name, row in rows.items() if name not in closed}
     for name, row in lowered.items():
@@ -47,7 +47,7 @@ def ended(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
 
 
 def _due(rows: Rows, now: Now) -> set[str]:
-    """Return the rows that end or are downgraded now. Those that are over do not wait if they belong to such a row."""
+    """Return the rows that end or are downgraded now, with the closing rows that belong to them."""
     changing = {name: row for name, row in rows.items() if state_of(row) in (State.EASING, *CLOSING)}
     due = grouping.due({name: entered(row) + OVER_SECONDS for name, row in changing.items()}, rows, now.time)
     over = {name: row for name, row in changing.items() if state_of(row) in CLOSING}
@@ -55,7 +55,7 @@ def _due(rows: Rows, now: Now) -> set[str]:
 
 
 def _belonging_to(leading: Mapping[str, Alert], others: Mapping[str, Alert]) -> set[str]:
-    """Return those of the other rows that are part of a leading one, or a further cause of its outage."""
+    """Return the names of those `others` that are part of a `leading` row, or a further cause of its outage."""
     outage = {mark for row in leading.values() for mark in _outage_marks(row)}
     return {name for name, row in others.items() if row.part_of in leading or outage & _outage_marks(row)}
 
@@ -67,8 +67,8 @@ def _outage_marks(row: Alert) -> set[str]:
     return set(split(row.impact)) - {NO_IMPACT}
 
 
-def _lowered(rows: Rows, due: set[str], now: Now) -> Rows:
-    """Return as warnings the errors that are downgraded now, and the errors that they still hide."""
+def _downgraded_rows(rows: Rows, due: set[str], now: Now) -> Rows:
+    """Return by name the errors that become warnings now, and the errors that they hide, all as warnings."""
     conditions = {condition.id: condition for condition in now.conditions}
     pagers = grouping.pagers(now.routes)
     eased = {name: conditions[name] for name in due if state_of(rows[name]) is State.EASING}
@@ -79,7 +79,7 @@ def _lowered(rows: Rows, due: set[str], now: Now) -> Rows:
             severity = eased[row.part_of].severity
             item = replace(item_of(name, row, now), severity=severity)
             lowered[name] = replace(row, severity=severity, items=(item,))
-    for name, row in lowered.items():
+    for name, row in lowered.items():  # a route that gets only errors gets an end, and nothing after that
         lowered[name] = replace(row, to=tuple(route for route in row.to if route not in pagers))
     return lowered
 
@@ -89,14 +89,18 @@ def _as_warning(row: Alert, condition: Condition, now: Now) -> Alert:
     return replace(titled(row, condition), items=(item,), muted=None, outlasted=None, part_of=None)
 
 
-def _ends(routes_by_row: Mapping[str, Collection[str]], rows: Rows, eased: Rows, now: Now) -> Iterator[Message]:
+def _end_messages(
+    routes_by_row: Mapping[str, Collection[str]], rows: Rows, eased: Rows, now: Now
+) -> Iterator[Message]:
     """Yield the ends. Repairs have their own message, because only its subject may say "Resolved"."""
     for batch in grouping.batches(routes_by_row, rows, now.routes):
         repairs = {name: row for name, row in _without_parts(batch.rows).items() if _is_repaired(row, now)}
         with_repairs = repairs.keys() | _belonging_to(repairs, batch.rows)
         for names in (with_repairs, batch.rows.keys() - with_repairs):
             if names:
-                yield _end({name: row for name, row in batch.rows.items() if name in names}, eased, batch.to, now)
+                yield _end_message(
+                    {name: row for name, row in batch.rows.items() if name in names}, eased, batch.to, now
+                )
 
 
 def _is_repaired(row: Alert, now: Now) -> bool:
@@ -104,7 +108,7 @@ def _is_repaired(row: Alert, now: Now) -> bool:
     return state_of(row) is State.ENDING and ending_of(row, now) is Ending.REPAIRED
 
 
-def _end(rows: Rows, eased: Rows, to: tuple[str, ...], now: Now) -> Message:
+def _end_message(rows: Rows, eased: Rows, to: tuple[str, ...], now: Now) -> Message:
     """Return the end of some rows. It also names the causes of their outage that go on as warnings."""
     lasting = [eased[name] for name in sorted(_belonging_to(rows, eased) - rows.keys())]
     described = _without_parts(rows)
@@ -113,8 +117,8 @@ def _end(rows: Rows, eased: Rows, to: tuple[str, ...], now: Now) -> Message:
     return _quiet(message, now) if all(map(_is_aged_failed_io, described.values())) else message
 
 
-def _downgrades(lowered: Rows, ending: Rows, now: Now) -> Iterator[Message]:
-    """Yield the messages that turn errors into warnings. The message about the `ending` rows may have that news."""
+def _downgrade_messages(lowered: Rows, ending: Rows, now: Now) -> Iterator[Message]:
+    """Yield the messages that turn errors into warnings. One is quiet if an end already has its news."""
     routes_by_row = {name: row.to for name, row in lowered.items()}
     for batch in grouping.batches(routes_by_row, lowered, now.routes):
         described = {name: row for name, row in batch.rows.items() if not row.part_of}
@@ -151,7 +155,7 @@ def _with_keys(message: Message, rows: Rows, now: Now) -> Message:
 
 
 def _released(name: str, row: Alert, now: Now) -> Alert:
-    """Return a row that has outlasted the wider one. It is sent again, so that the end is not the only news."""
+    """Return a row that has outlasted the wider one. It is sent again, or the end would be the only news."""
     row = replace(row, part_of=None)
     if state_of(row) is not State.OPEN:
         return row

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.doctor.findings import Examined, Match
 from pathfleet.core.doctor.io_errors.incidents import Incident
 from pathfleet.core.doctor.io_errors.reasons import LOST_PATHS
@@ -29,15 +30,6 @@ from pathfleet.core.wire.wire import SEVERITIES
 _LOST_PATHS: Final = "all paths were gone for longer than I/O was queued"
 
 
-class Details(NamedTuple):
-    """The fields of the `Condition` of failed I/O with these names."""
-
-    evidence: str
-    diagnosis: str
-    check: str
-    marks: tuple[str, ...] = ()
-
-
 def worst_incidents(problems: Iterable[Problem], examined: Examined) -> list[Problem]:
     """Return the problems that the alert describes: the worst about failed I/O, and muted ones only if all are."""
     incidents = [problem for problem in problems if problem.code == IO_FAILED]
@@ -47,7 +39,7 @@ def worst_incidents(problems: Iterable[Problem], examined: Examined) -> list[Pro
     return [problem for problem in incidents if _urgency(problem) == worst]
 
 
-def led_by_first(problems: Sequence[Problem]) -> Problem:
+def _led_by_first(problems: Sequence[Problem]) -> Problem:
     """Return problems as one whose subject and first step are those of the first."""
     first, *others = problems
     title = f"{first.title}, and {len(others)} more" if others else first.title
@@ -55,22 +47,29 @@ def led_by_first(problems: Sequence[Problem]) -> Problem:
 
 
 def _urgency(problem: Problem) -> tuple[bool, int]:
+    """Return a sort key: problems that are not muted come first, and of these the worst."""
     return problem.mute is not None, SEVERITIES.index(problem.severity)
 
 
-def details_of(problem: Problem, examined: Examined) -> Details:
-    """Return what the alert needs beyond its problem, which has no room for all users."""
-    matches = [
-        match
-        for match in io_failed.find(examined)
-        if match.failed_io and match.failed_io.incident_id in problem.incidents
-    ]
+def failed_io_condition(incidents: Sequence[Problem], examined: Examined) -> Condition:
+    """Return the one condition for some incidents, without its delay. Unlike their problems, it names all users."""
+    problem = _led_by_first(incidents)
+    every_match = io_failed.find(examined)
+    matches = [match for match in every_match if match.failed_io and match.failed_io.incident_id in problem.incidents]
     evidence = " ".join([*(f"{match.seen}." for match in matches), problem.meaning])
-    diagnosis = _diagnosis(examined.incidents_of(problem), matches, examined)
-    if problem.severity == "warning":
-        return Details(evidence, diagnosis, check=evidence)
-    check = f"{to_check(unaccepted(examined))} {problem.meaning}"
-    return Details(evidence, diagnosis, check, marks_of(failures(examined) | off_clock_failures(examined)))
+    condition = Condition(
+        problem=problem,
+        kind=IO_FAILED,
+        luns=problem.luns,
+        sources=tuple(incidents),
+        effect=evidence,
+        evidence=evidence,
+        diagnosis=_diagnosis(examined.incidents_of(problem), matches, examined),
+    )
+    if problem.severity == "warning":  # its failures are old, so it has no marks that could be news
+        return replace(condition, check=evidence)
+    marks = marks_of(failures(examined) | off_clock_failures(examined))
+    return replace(condition, check=f"{to_check(unaccepted(examined))} {problem.meaning}", marks=marks)
 
 
 def _diagnosis(incidents: Sequence[Incident], matches: Iterable[Match], examined: Examined) -> str:
@@ -89,6 +88,6 @@ def _reason(incident: Incident, examined: Examined, *, has_refused: bool) -> str
         _LOST_PATHS if kind == LOST_PATHS else kind_of(Event(kind)).meaning for kind in sorted(incident.reasons)
     )
     labels = sorted({examined.label(wwid) for series in incident.failure_series for wwid in series.luns})
-    luns = f"{'LUNs' if labels[1:] else 'LUN'} {listed(labels)}"
+    luns = f"{'LUNs' if len(labels) > 1 else 'LUN'} {listed(labels)}"
     arrays = f" of array {listed(incident.arrays.values())}" if has_refused else ""
     return f"{' and '.join(meanings)}, for {luns}{arrays}"

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition, is_harming
-from pathfleet.core.alerts.failed_io_condition import details_of, led_by_first, worst_incidents
+from pathfleet.core.alerts.failed_io_condition import failed_io_condition, worst_incidents
 from pathfleet.core.alerts.victims import with_victims
 from pathfleet.core.doctor.diagnosis import joined_matches
 from pathfleet.core.doctor.findings import Examined
@@ -76,8 +76,11 @@ def of_problems(
             continue
         if problem.code in OF_STORE:
             continue  # `cluster/alerts/store_failure.py` reports a failed store, because it needs none
-        if problem.code == IO_FAILED:  # all incidents share one alert, which takes the place of the first
-            shares = [_from_failed_io(incidents, examined)] if problem in incidents[:1] else []
+        if problem.code == IO_FAILED:
+            if not incidents or problem != incidents[0]:
+                continue  # all incidents share one alert, which takes the place of the first
+            failed_io = failed_io_condition(incidents, examined)
+            shares = [replace(failed_io, delay=delay_of(failed_io.problem))]
         elif cause := examined.cause_of(problem):
             shares = [_from_cause(problem, cause, flapping_delay, examined)]
         else:
@@ -91,13 +94,14 @@ def of_problems(
 
 def _from_cause(problem: Problem, cause: CauseEntry, flapping_delay: int, examined: Examined) -> Condition:
     """Return the one condition of a problem that has a cause in the SAN, with all LUNs of that cause."""
+    delay = flapping_delay if cause.losses else _delay_of_cause(examined, problem)
     return Condition(
         problem=problem,
         kind=cause.kind,
         luns=cause.luns,
         sources=(problem,),
         since=cause.since,
-        delay=flapping_delay if cause.losses else _delay_of_cause(examined, problem),
+        delay=delay,
         settled=cause.settled,
         first_loss=min(cause.losses, default=0),
         effect=problem.detail,
@@ -183,24 +187,6 @@ def _with_unsafe_work(condition: Condition, examined: Examined) -> Condition:
     subjects = listed(window.subject for window in examined.planned.windows if window.id in unsafe)
     remedy = f"Maintenance of {subjects} is not safe now. {STOP_REMEDY} {condition.remedy}"
     return replace(condition, problem=replace(condition.problem, remedy=remedy))
-
-
-def _from_failed_io(incidents: Sequence[Problem], examined: Examined) -> Condition:
-    """Return the one condition for all incidents of failed I/O."""
-    problem = led_by_first(incidents)
-    details = details_of(problem, examined)
-    return Condition(
-        problem=problem,
-        kind=IO_FAILED,
-        luns=problem.luns,
-        sources=tuple(incidents),
-        marks=details.marks,
-        delay=delay_of(problem),
-        effect=details.evidence,
-        evidence=details.evidence,
-        diagnosis=details.diagnosis,
-        check=details.check,
-    )
 
 
 def delay_of(problem: Problem) -> int:

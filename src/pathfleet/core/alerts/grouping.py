@@ -28,7 +28,7 @@ class Batch(NamedTuple):
 
 
 def due(times: Mapping[str, int], rows: Mapping[str, Alert], now: int) -> set[str]:
-    """Return the rows whose time has come, and those that share their message."""
+    """Return the rows whose time has come. They take along rows that are due soon, or that often begin together."""
     due_kinds = {rows[name].kind for name, time in times.items() if time <= now}
     if not due_kinds:
         return set()
@@ -39,7 +39,7 @@ def due(times: Mapping[str, int], rows: Mapping[str, Alert], now: int) -> set[st
 def batches(
     routes_by_row: Mapping[str, Collection[str]], rows: Mapping[str, Alert], routes: Iterable[str]
 ) -> Iterator[Batch]:
-    """Yield the messages about some rows so that each route gets only one, the largest first."""
+    """Yield one message for each set of rows that some routes get, the largest first. No route gets two."""
     ordered = worst_first({name: rows[name] for name in routes_by_row})
     routes_by_content = defaultdict[tuple[str, ...], list[str]](list)
     for route in routes:

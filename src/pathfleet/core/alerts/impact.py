@@ -70,12 +70,13 @@ class LastMaps:
         self._before_loss: dict[str, Column] = {}
 
     def follow(self, columns: Mapping[str, Column]) -> Mapping[str, Column]:
-        """Take the current columns, and return the kept ones."""
+        """Note the current reports, and return by node the last one before the loss of a map."""
         for node, previous in self._last_seen.items():
             column = columns.get(node)
             if column is previous:
                 continue
             missing = set[str]()
+            # the earlier users count only while they can still run, which a reboot ends
             if column and not column.doubt and column.published.boot == previous.published.boot:
                 missing = column.had.keys() - column.maps.keys()
             if not missing:
@@ -93,7 +94,7 @@ def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column])
         return _of_failed_io(examined)
     places: set[str] = set()
     lost: dict[str, frozenset[str]] = {}
-    for effect, victims in ((_loss_of(harmed, examined), harmed.cut_off), ("stalled", harmed.stalled)):
+    for effect, victims in ((_effect_on_cut_off(harmed, examined), harmed.cut_off), ("stalled", harmed.stalled)):
         places.update(f"{effect} {name}" for name in set(victims.luns).union(*victims.luns.values()))
         for node, luns in victims.luns.items():
             add_luns(lost, node, luns)
@@ -103,7 +104,7 @@ def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column])
     names.update(f"{user.node} {user.name}" for user in users if user.kind != UNNAMED)
     names.update(f"{disk.node} {user}" for disk in harmed.disks for user in disk.users)
     if not names and not (places and problem.cause):
-        return None
+        return None  # no user is affected, and no cause has cut off a LUN
     return Impact(
         places=frozenset(map(mark, places)),
         users=frozenset(map(mark, names)),
@@ -116,8 +117,8 @@ def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column])
     )
 
 
-def _loss_of(harmed: Harmed, examined: Examined) -> str:
-    """Return the word in the marks of LUNs that are cut off. A stall in a last report keeps those of its page."""
+def _effect_on_cut_off(harmed: Harmed, examined: Examined) -> str:
+    """Return the word in the marks of LUNs that are cut off. A last report of a stall must match its page."""
     if harmed.problem.code != LAST_REPORT_FAILED:
         return "no-path"
     is_stall = all(luns.issubset(examined.columns[node].stalled) for node, luns in harmed.cut_off.luns.items())
@@ -132,7 +133,7 @@ def _guests_by_node(silent: Victims) -> dict[str, tuple[str, ...]]:
 
 
 def _of_failed_io(examined: Examined) -> Impact:
-    """Return the users that a message names. Acknowledged ones are news again when their I/O fails again."""
+    """Return the impact of failed I/O, with a mark for each user and reason that is not acknowledged."""
     recent = unaccepted(examined)
     news = []
     for node, failure in (off_clock_failures(examined) | recent).items():
@@ -146,11 +147,12 @@ def _of_failed_io(examined: Examined) -> Impact:
 
 
 def awaits_use(harmed: Harmed, examined: Examined) -> bool:
-    """Return whether an outage may be an error only because an agent has just started."""
+    """Return whether an outage may be an error only because a new agent has not found out that its LUNs are unused."""
     infos = (column.published.info for column in examined.columns.values())
-    if not any(info and 0 <= examined.now - info.start < _STARTING_SECONDS for info in infos):
+    has_new_agent = any(info and 0 <= examined.now - info.start < _STARTING_SECONDS for info in infos)
+    if not has_new_agent or not harmed.cut_off.luns:
         return False
-    lost = harmed.cut_off.luns
     evidence = replace(examined.evidence_of_use, blocking=None)  # which would search for each cell
-    uses = (use_of(wwid, node, evidence) for node, wwids in lost.items() for wwid in wwids)
-    return bool(lost) and not any(use.needs or any(user.kind != GROUP for user in use.users) for use in uses)
+    uses = (use_of(wwid, node, evidence) for node, wwids in harmed.cut_off.luns.items() for wwid in wwids)
+    # a volume group alone does not show that a LUN is in use
+    return not any(use.needs or any(user.kind != GROUP for user in use.users) for use in uses)

@@ -11,7 +11,7 @@ from pathfleet.core.wire.cluster_log import LogLine
 
 
 def log_lines(before: Mapping[str, Alert], after: Mapping[str, Alert]) -> list[LogLine]:
-    """Return a line for each alert that begins or gets another severity or cause, the worst first, and each end."""
+    """Return a line for each alert that begins or changes its severity or title, the worst first, and each end."""
     before = {name: alert for name, alert in before.items() if alert.message}
     after = {name: alert for name, alert in after.items() if alert.message}
     logged = {(key, alert.severity, alert.title) for name, alert in before.items() for key in _keys(name, alert)}
@@ -27,7 +27,7 @@ def log_lines(before: Mapping[str, Alert], after: Mapping[str, Alert]) -> list[L
 
 
 def _keys(name: str, alert: Alert) -> list[str]:
-    """Return the names of an alert. A better cause changes its id, and a large record has no items."""
+    """Return the id and the keys of an alert. A better cause changes the id, and a large record has no keys."""
     return [name, *(item.key for item in alert.items)]
 
 

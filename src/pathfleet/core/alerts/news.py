@@ -28,7 +28,10 @@ _YOUNG_SECONDS: Final = 60
 
 
 def with_better_causes(rows: Rows, paged: deadline.Paged, now: Now) -> tuple[Rows, list[Message]]:
-    """Give young outages their better causes. Unless these have further users, that is an update and no page."""
+    """Return the rows after better causes have taken over young outages, and the updates about that.
+
+    A better cause pages again only if it has further users. Otherwise, routes that get only errors get no message.
+    """
     outdated = outdated_errors(rows, {condition.id: condition for condition in now.conditions}, now.time)
     if not outdated:
         return rows, []
@@ -41,7 +44,7 @@ def with_better_causes(rows: Rows, paged: deadline.Paged, now: Now) -> tuple[Row
             continue
         after = _taken_over(after, name, formers, now)
         if _needs_page(condition, paged):
-            after[name] = replace(after[name], waits=now.time, marked=None)
+            after[name] = replace(after[name], waits=now.time, marked=None)  # so `announced` sends it
             continue
         row = _as_sent(after[name], condition, after, now)
         # a second cause of the outage has no page of its own, and gets one if it outlasts the first
@@ -72,6 +75,7 @@ def _taken_over(rows: Rows, name: str, formers: list[str], now: Now) -> Rows:
 
 
 def _needs_page(condition: Condition, paged: deadline.Paged) -> bool:
+    """Return whether a better cause is overdue, or has users that no open error has announced."""
     users = condition.impact.users if condition.impact else frozenset()
     return condition.is_overdue or not users.isdisjoint(paged.lacks(condition))
 
@@ -128,18 +132,18 @@ def _routes_with_news(conditions: Mapping[str, Condition], rows: Rows, now: Now)
 
 
 def _is_outage_before_silence(condition: Condition, now: Now) -> bool:
-    """Return whether a problem only repeats the last report of a node. A failed multipathd needs its own repair."""
+    """Return whether a problem only repeats the outage in a node's last report. A failed multipathd is news."""
     return condition.kind == LAST_REPORT_FAILED and now.without_daemon.isdisjoint(condition.nodes)
 
 
 def _has_first_route(condition: Condition, row: Alert, now: Now) -> bool:
-    """Return whether a route takes an open alert that none of the current routes has got."""
+    """Return whether an open alert needs a message because a route is new, and no current route has got it."""
     is_unsent = now.routes.keys().isdisjoint(row.to) and row.message != wording.UNPAGED and state_of(row) is State.OPEN
     return is_unsent and bool(grouping.routes_for(condition, now.routes))
 
 
 def _is_news(condition: Condition, row: Alert, now: int) -> bool:
-    """Return whether the routes lack something about a problem."""
+    """Return whether a problem needs a message: its first, one after a mute, or one because it has become worse."""
     if state_of(row) in (State.WAITING, State.MUTED):
         return True
     is_worse = condition.severity == "error" and row.severity != "error"
@@ -166,6 +170,7 @@ def _is_announced_as_down(name: str, rows: Rows, now: Now) -> bool:
 
 
 def _due_at(condition: Condition, row: Alert, now: int) -> int:
+    """Return when the message about a problem is due. An overdue outage ignores all delays."""
     if condition.is_overdue:
         return now
     if row.since > now and condition.since:  # it was written by a clock that is a little ahead
@@ -174,9 +179,11 @@ def _due_at(condition: Condition, row: Alert, now: int) -> int:
 
 
 def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
-    """Return a row with all that its next message says about its problem."""
+    """Return a row as it is once its problem has been announced, so that only further changes are news."""
     item = _next_item(row, condition, rows, now)
+    other_lun = condition.other_lun or row.other_lun  # the end names it, although it may no longer be known
     is_repeated = bool(row.message) and condition.is_overdue
+    needs_new_message_id = is_repeated or _has_spread(condition, row)
     lacks_cause = condition.is_provisional or (condition.is_overdue and not condition.cause)
     return replace(
         titled(row, condition),
@@ -185,8 +192,8 @@ def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
         expected=now.expected(item),
         impact=deadline.announced_impact(row, condition),
         interruption=outcome.interruption_of(condition, row, now),
-        spread=now.time if is_repeated or _has_spread(condition, row) else row.spread,
-        other_lun=condition.other_lun or row.other_lun,
+        spread=now.time if needs_new_message_id else row.spread,
+        other_lun=other_lun,
         marks=condition.marks,
         marked=now.time if condition.marks else None,
         waits=None,
@@ -195,7 +202,7 @@ def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
 
 
 def _next_item(row: Alert, condition: Condition, rows: Rows, now: Now) -> Item:
-    """Return a problem as a message has it. It keeps the key of its first message."""
+    """Return the entry of a problem in its next message. It keeps the key of its first message."""
     before = item_of(condition.id, row, now)
     return Item(
         key=before.key if row.items else unused_key(before, rows),
@@ -232,6 +239,7 @@ def outdated_errors(alerts: Mapping[str, Alert], present: Mapping[str, Condition
 
 
 def _may_change(alert: Alert, now: int) -> bool:
+    """Return whether an outage is recent enough for another cause to count as a better diagnosis of it."""
     if not alert.impact or alert.severity != "error" or alert.muted:
         return False
     if alert.provisional:
@@ -240,9 +248,10 @@ def _may_change(alert: Alert, now: int) -> bool:
 
 
 def explained_by(condition: Condition, errors: Mapping[str, Alert], *, is_covered: bool) -> list[str]:
-    """Return the errors whose whole outage a condition has. A part of one is what a repair has left.
+    """Return the ids of the errors for which a condition is a better cause, because it has their whole outage.
 
-    Unless it `is_covered` by open errors, it is a larger failure, and continues only provisional ones.
+    A smaller outage is what a repair has left. One that is not covered by open errors is a larger failure, and so
+    explains only errors whose cause had not settled.
     """
     if condition.impact is None or condition.cause is None:
         return []
@@ -252,8 +261,9 @@ def explained_by(condition: Condition, errors: Mapping[str, Alert], *, is_covere
 
 
 def unused_key(item: Item, alerts: Mapping[str, Alert]) -> str:
-    """Return the key for a new alert. A better cause may still have its usual one."""
-    key, used = item.key, {other.key for alert in alerts.values() for other in alert.items if other.id != item.id}
+    """Return the key for a new alert: its usual one, unless a better cause has taken that over."""
+    used = {other.key for alert in alerts.values() for other in alert.items if other.id != item.id}
+    key = item.key
     while key in used:
         key = hashlib.sha256(key.encode()).hexdigest()[: len(key)]
     return key

@@ -78,8 +78,9 @@ def joined(conditions: Sequence[Condition], node: str, examined: Examined, *, ha
     action = certain[0].action if certain else _UNKNOWN_ACTION.format(node=node)
     impact = _joined_impact(conditions, node)
     guests = dict.fromkeys(condition.guests for condition in conditions if condition.guests)
+    problem = only_for_alert(own_id(first, node) or first.id, "error", title, remedy, nodes=(node,), action=action)
     own = Condition(
-        problem=only_for_alert(own_id(first, node) or first.id, "error", title, remedy, nodes=(node,), action=action),
+        problem=problem,
         kind=IO_FAILED if first.kind == IO_FAILED else "luns-failed",
         luns=_union(condition.luns for condition in conditions),
         impact=impact,

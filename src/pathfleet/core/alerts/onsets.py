@@ -23,7 +23,7 @@ _DISKS: Final = frozenset([""])
 
 
 class Onsets:
-    """Follows the outages that one agent sees. `is_own`: it sees only its node, and looks as soon as that has one."""
+    """Finds the start of each outage. With `is_own`, it sees only its node, and looks as soon as that has one."""
 
     def __init__(self, *, is_own: bool = False) -> None:
         #: By node, since when a change would have been seen at once.
@@ -36,13 +36,15 @@ class Onsets:
 
     def dated(self, conditions: Sequence[Condition], columns: Mapping[str, Column], now: int) -> tuple[Condition, ...]:
         """Return all current conditions, each outage with its `onset`."""
-        self._watch(conditions, columns, now)
-        before, self._lost = self._lost, {}
-        dated = tuple(self._dated(condition, before, now) for condition in conditions)
+        self._update_watched(conditions, columns, now)
+        before = self._lost
+        self._lost = {}
+        dated = tuple(self._with_onset(condition, before, now) for condition in conditions)
         self._last_look = now
         return dated
 
-    def _watch(self, conditions: Sequence[Condition], columns: Mapping[str, Column], now: int) -> None:
+    def _update_watched(self, conditions: Sequence[Condition], columns: Mapping[str, Column], now: int) -> None:
+        """Update `watched`. A node stays watched while the same agent reports, and this one looks without a pause."""
         postponed = {node for condition in conditions if condition.is_postponed for node in condition.nodes}
         starts = {}
         for node, column in columns.items():
@@ -57,7 +59,10 @@ class Onsets:
         self.watched = dict.fromkeys(columns, now) | lasting
         self._agent_starts = starts
 
-    def _dated(self, condition: Condition, before: Mapping[str, Mapping[int, frozenset[str]]], now: int) -> Condition:
+    def _with_onset(
+        self, condition: Condition, before: Mapping[str, Mapping[int, frozenset[str]]], now: int
+    ) -> Condition:
+        """Return an outage with the earliest time at which one of its LUNs was lost, and note these times."""
         impact = condition.impact
         if impact is None or not impact.nodes_without_io or condition.kind == LAST_REPORT_FAILED:
             return condition
@@ -67,7 +72,7 @@ class Onsets:
             if node in impact.without_map:
                 luns |= _DISKS
             known = before.get(node, {})
-            shares = [(onset, luns & earlier) for onset, earlier in known.items()]
+            shares = [(onset, luns & earlier) for onset, earlier in known.items()]  # LUNs lost before keep their time
             shares.append((self._onset_of_new(condition, now), luns.difference(*known.values())))
             lost = self._lost.setdefault(node, {})
             for onset, share in shares:
@@ -81,4 +86,4 @@ class Onsets:
         if mode_of(condition.id) is Mode.STALLED:  # a stall is older than its report
             return condition.since or now - STALL_SECONDS
         is_new_cause = self._last_look is not None and (condition.since or 0) >= self._last_look
-        return (condition.since or now) if is_new_cause else now
+        return (condition.since or now) if is_new_cause else now  # an older cause had left them a path so far

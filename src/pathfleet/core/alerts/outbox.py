@@ -32,23 +32,26 @@ _INVALID: Final = re.compile(r"(^|error=|status: |status code )(400|422)\b")
 
 
 def due(record: Record, now: int) -> dict[str, Message]:
-    """Return the next message of each route that has one to try. Each message has its own times for that.
-
-    Earlier messages about the same alerts or parts get one more try first, so that a route that works again gets them
-    in order.
-    """
-    found: dict[str, Message] = {}
+    """Return by route the message to try now, if the route has one. Each message has its own times for that."""
+    messages = {}
     for route in dict.fromkeys(route for message in record.messages for route in message.to):
-        waiting = [each for each in record.messages if route in each.to]
+        waiting = [message for message in record.messages if route in message.to]
         refusals = record.routes.get(route, RouteState()).refused
-        if message := _next(waiting, refusals, now):
+        if message := _next_to_try(waiting, refusals, now):
             refusal = refusals.get(message.id)
-            if refusal and _is_outage_over(message, record):
-                message = _after_outage(message, waiting[waiting.index(message) + 1 :], record)
-            if refusal and (refusal.is_too_long or 0 < refusal.passed <= refusal.tries - FAILING_TRIES):
-                message = _brief(message)
-            found[route] = replace(message, reached=refusal.reached) if refusal else message
-    return found
+            messages[route] = _for_retry(message, refusal, waiting, record) if refusal else message
+    return messages
+
+
+def _for_retry(message: Message, refusal: Refusal, waiting: Sequence[Message], record: Record) -> Message:
+    """Return a refused message in the form for its next try. `waiting` has all messages of its route."""
+    if _is_outage_over(message, record):
+        message = _marked_as_late(message, waiting[waiting.index(message) + 1 :], record)
+    # the route has accepted another message, and has refused this one several times since
+    is_only_one_refused = refusal.passed > 0 and refusal.tries - refusal.passed >= FAILING_TRIES
+    if refusal.is_too_long or is_only_one_refused:
+        message = _brief(message)
+    return replace(message, reached=refusal.reached)
 
 
 def _is_outage_over(message: Message, record: Record) -> bool:
@@ -59,22 +62,23 @@ def _is_outage_over(message: Message, record: Record) -> bool:
     nodes = {node for item in errors for node in item.nodes}
     rows = (row for row in record.alerts.values() if row.severity == "error" and row.kind != IO_FAILED)
     lasting = (row for row in rows if state_of(row) not in (State.EASING, *CLOSING))
-    return all(nodes and row.nodes and nodes.isdisjoint(row.nodes) for row in lasting)
+    return all(nodes and row.nodes and nodes.isdisjoint(row.nodes) for row in lasting)  # no nodes can mean any
 
 
-def _after_outage(message: Message, later: Sequence[Message], record: Record) -> Message:
-    """Return a page that says that it is late. It keeps its alerts, because nobody may have been paged for them.
+def _marked_as_late(message: Message, later: Sequence[Message], record: Record) -> Message:
+    """Return a page with a note that its outage is over. It keeps its alerts, because no one may have been paged.
 
-    It is outdated only if their ends wait behind it. An outage that returns before that gets no other page.
+    It is called outdated only if their ends wait behind it, because an outage that returns sooner gets no other page.
     """
     keys = {item.key for item in message.alerts if item.severity == "error"}
-    ended = {item.key for each in later for item in each.alerts if each.event == "end" or item.severity != "error"}
+    later_items = ((other.event, item) for other in later for item in other.alerts)
+    ended = {item.key for event, item in later_items if event == "end" or item.severity != "error"}
     # a route for people gets no downgrade if the end of another cause has that news
     ended |= {item.key for row in record.alerts.values() if row.severity != "error" for item in row.items}
-    ending = {item.key for row in record.alerts.values() if row.severity == "error" for item in row.items}
-    if keys <= ended and keys.isdisjoint(ending):
+    not_ended_yet = {item.key for row in record.alerts.values() if row.severity == "error" for item in row.items}
+    if keys <= ended and keys.isdisjoint(not_ended_yet):
         return _outdated(message)
-    if keys <= ended | ending:
+    if keys <= ended | not_ended_yet:
         notice = "This message is late. The outage seems to be over, but only a further message confirms that."
         return replace(message, text=f"{notice}\n{message.text}")
     return message
@@ -97,20 +101,22 @@ def _renumbered(places: Mapping[str, int], whole_text: str, short_text: str) -> 
     return {key: kept.index(whole[number]) for key, number in places.items() if whole.get(number) in kept}
 
 
-def _next(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:
+def _next_to_try(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:
+    """Return the first of a route's messages whose pause is over, or an earlier one that must arrive before it."""
     for place, message in enumerate(waiting):
-        own = refusals.get(message.id)
-        # a longer wait was written by a clock that is ahead
-        if own is None or not 0 < own.next_try - now <= _LAST_RETRY_SECONDS + STALE:
-            time = min(own.next_try if own else message.time, now)
-            earlier = (each for each in waiting[:place] if refusals[each.id].last < time)
-            return next((each for each in earlier if _must_precede(each, message)), message)
+        refusal = refusals.get(message.id)
+        if refusal and 0 < refusal.next_try - now <= _LAST_RETRY_SECONDS + STALE:
+            continue  # it pauses; a longer pause would have been written by a clock that is ahead
+        due_since = min(refusal.next_try if refusal else message.time, now)
+        # related earlier messages get one more try, so that a route that works again gets them in order
+        not_tried_since = (earlier for earlier in waiting[:place] if refusals[earlier.id].last < due_since)
+        return next((earlier for earlier in not_tried_since if _must_precede(earlier, message)), message)
     return None
 
 
 def _must_precede(earlier: Message, later: Message) -> bool:
     """Return whether two messages mislead in the wrong order, as the end of a port's flapping after its failure."""
-    return _is_continued(earlier, later) or not _subjects(earlier).isdisjoint(_subjects(later))
+    return _share_an_alert(earlier, later) or not _subjects(earlier).isdisjoint(_subjects(later))
 
 
 def _subjects(message: Message) -> set[str]:
@@ -129,17 +135,17 @@ def refusal_of(record: Record, route: str, message: str) -> Refusal | None:
 
 def tries(record: Record, now: int) -> int:
     """Return the highest number of refusals among the messages that are due."""
-    found = (refusal_of(record, route, each.id) for route, each in due(record, now).items())
-    return max((each.tries for each in found if each), default=0)
+    refusals = (refusal_of(record, route, message.id) for route, message in due(record, now).items())
+    return max((refusal.tries for refusal in refusals if refusal), default=0)
 
 
 def accepted(record: Record, route: str, message: str, now: int) -> Record:
-    """Return the record after a route accepted a message. Those that it passed are tried at once, the first time."""
+    """Return the record after a route accepted a message. The first such success makes its refused ones due now."""
     before = record.routes.get(route, RouteState())
-    messages = _without(_passed(record.messages, route, message), route, {message})
+    messages = _without(_after_overtaking(record.messages, route, message), route, {message})
     refusals = {
-        name: each if each.passed else replace(each, next_try=now, passed=each.tries)
-        for name, each in still_waiting(before.refused, messages, route).items()
+        name: refusal if refusal.passed else replace(refusal, next_try=now, passed=refusal.tries)
+        for name, refusal in still_waiting(before.refused, messages, route).items()
     }
     state = RouteState(accepted=now, error=before.error if refusals else None, lost=before.lost, refused=refusals)
     return replace(record, messages=messages, routes={**record.routes, route: state})
@@ -150,23 +156,35 @@ def refused(
 ) -> Record:
     """Return the record after a route refused a message, by default its first. After a day, it loses the message."""
     before = record.routes.get(route, RouteState())
-    tried = next((each for each in record.messages if route in each.to and message in (None, each.id)), None)
-    # a route that was failing already has been failing for this message too
-    first = Refusal(before.failing, now, before.tries) if before.failing and not before.refused else Refusal(now, now)
-    refusal = before.refused.get(tried.id, first) if tried else first
+    tried = next((other for other in record.messages if route in other.to and message in (None, other.id)), None)
+    refusal = Refusal(since=now, last=now)
+    if tried and tried.id in before.refused:
+        refusal = before.refused[tried.id]
+    elif before.failing and not before.refused:  # a route that was failing has been failing for this message too
+        refusal = Refusal(since=before.failing, last=now, tries=before.tries)
     longest_pause = _PAGE_RETRY_SECONDS if tried and _is_open_page(tried, record) else _LAST_RETRY_SECONDS
-    pause = min(_FIRST_RETRY_SECONDS << min(refusal.tries, 16), longest_pause)
-    refusal = replace(refusal, last=now, tries=refusal.tries + 1, next_try=now + pause)
-    refusal = replace(refusal, reached=tuple(sorted({*refusal.reached, *reached})))
-    is_too_long = _TOO_LONG.search(error) or (refusal.tries > 1 and _INVALID.search(error))
-    if tried and is_too_long and not refusal.is_too_long and len(tried.text) > _BRIEF:
-        refusal = replace(refusal, is_too_long=True, next_try=now)
-    old = {tried.id} if tried and now - tried.time >= RETRY_SECONDS else set()
-    messages = _without(record.messages, route, old)
-    refusals = still_waiting(before.refused | ({tried.id: refusal} if tried else {}), messages, route)
-    failing, lost = before.failing or now, before.lost + len(old)
-    state = RouteState(before.accepted, failing, before.tries + 1, now + pause, error, lost, refusals)
+    next_try = now + min(_FIRST_RETRY_SECONDS * 2 ** min(refusal.tries, 16), longest_pause)
+
+    refusals = dict(before.refused)
+    expired = set[str]()
+    if tried:
+        all_reached = tuple(sorted({*refusal.reached, *reached}))
+        refusal = replace(refusal, last=now, tries=refusal.tries + 1, next_try=next_try, reached=all_reached)
+        refusals[tried.id] = _with_length_noted(refusal, tried, error)
+        if now - tried.time >= RETRY_SECONDS:
+            expired.add(tried.id)
+    messages = _without(record.messages, route, expired)
+    state = replace(before, failing=before.failing or now, tries=before.tries + 1, next_try=next_try, error=error)
+    state = replace(state, lost=before.lost + len(expired), refused=still_waiting(refusals, messages, route))
     return replace(record, messages=messages, routes={**record.routes, route: state})
+
+
+def _with_length_noted(refusal: Refusal, message: Message, error: str) -> Refusal:
+    """Return a refusal that asks for a brief form at once, the first time that the error can mean "too long"."""
+    seems_too_long = _TOO_LONG.search(error) or (refusal.tries > 1 and _INVALID.search(error))
+    if seems_too_long and not refusal.is_too_long and len(message.text) > _BRIEF:
+        return replace(refusal, is_too_long=True, next_try=refusal.last)
+    return refusal
 
 
 def _is_open_page(message: Message, record: Record) -> bool:
@@ -178,24 +196,24 @@ def _is_open_page(message: Message, record: Record) -> bool:
     return any(item.key in keys for alert in errors for item in alert.items)
 
 
-def _is_continued(earlier: Message, later: Message) -> bool:
+def _share_an_alert(earlier: Message, later: Message) -> bool:
     """Return whether two messages have an alert in common. For one without alerts, its thread decides."""
     if earlier.alerts and later.alerts:
-        return not {each.key for each in earlier.alerts}.isdisjoint(each.key for each in later.alerts)
+        return not {item.key for item in earlier.alerts}.isdisjoint(item.key for item in later.alerts)
     return later.about is not None and later.about in (earlier.id, earlier.about)
 
 
-def _passed(messages: Sequence[Message], route: str, taken: str) -> Iterator[Message]:
-    """Yield the messages after a route took one. For this route, earlier ones no longer contradict it."""
-    place = next((place for place, each in enumerate(messages) if each.id == taken and route in each.to), 0)
-    for each in messages[:place]:
+def _after_overtaking(messages: Sequence[Message], route: str, taken: str) -> Iterator[Message]:
+    """Yield the messages after a route took one. It gets earlier ones in a form that does not contradict that one."""
+    place = next((place for place, message in enumerate(messages) if message.id == taken and route in message.to), 0)
+    for earlier in messages[:place]:
         later = messages[place]
-        is_still_true = (each.event, later.event) == ("begin", "reminder")
-        if route in each.to and _is_continued(each, later) and not is_still_true:
-            yield from _without([each], route, {each.id})
-            yield from _remainder_after(replace(each, to=(route,)), later)
+        is_still_true = earlier.event == "begin" and later.event == "reminder"
+        if route in earlier.to and _share_an_alert(earlier, later) and not is_still_true:
+            yield from _without([earlier], route, {earlier.id})  # the other routes get it unchanged
+            yield from _remainder_after(replace(earlier, to=(route,)), later)
         else:
-            yield each
+            yield earlier
     yield from messages[place:]
 
 
@@ -206,13 +224,13 @@ def _remainder_after(message: Message, later: Message) -> Iterator[Message]:
     if left:
         yield _partly_superseded(message, left)
     elif message.event != "reminder":  # it is sent although nothing is left, because no other may describe the harm
-        yield _wholly_superseded(message)
+        yield replace(_outdated(message), event="end", about=None, key="", alerts=())  # this changes no incident
 
 
 def _partly_superseded(message: Message, left: tuple[Item, ...]) -> Message:
     """Return a message that now begins, continues or ends only the alerts that are `left`."""
     first = left[0]
-    subject = f"{first.title}, and {len(left) - 1} more" if left[1:] else first.title
+    subject = f"{first.title}, and {len(left) - 1} more" if len(left) > 1 else first.title
     ending = "Resolved" if message.is_resolved else "Closed"
     state = {"end": ending, "reminder": "Still open"}.get(message.event, first.severity)
     title = f"{state}: {subject}"
@@ -232,11 +250,6 @@ def _partly_superseded(message: Message, left: tuple[Item, ...]) -> Message:
     )
 
 
-def _wholly_superseded(message: Message) -> Message:
-    """Return a message as an end without alerts, which changes no incident."""
-    return replace(_outdated(message), event="end", about=None, key="", alerts=())
-
-
 def _outdated(message: Message) -> Message:
     topic = f"Outdated: {message.topic}"
     text = f"This message is late. A newer one has replaced it.\n{message.text}"
@@ -248,28 +261,29 @@ def _cluster_tag(message: Message) -> str:
 
 
 def of_routes(record: Record, routes: Mapping[str, object]) -> Record:
-    """Return the record without routes that were removed."""
-    gone = {each for message in record.messages for each in message.to} | record.routes.keys()
+    """Return the record without the messages and states of routes that were removed."""
+    gone = {route for message in record.messages for route in message.to} | record.routes.keys()
     gone -= routes.keys()
     if not gone:
         return record
     messages = record.messages
     for route in gone:
-        messages = _without(messages, route, {each.id for each in messages})
+        messages = _without(messages, route, {message.id for message in messages})
     alerts = dict(record.alerts)
     for name, alert in record.alerts.items():
         # a new route with the same name must not count as informed
         unreached = {route for route in gone if alert.message and is_waiting(record, route, alert.message)}
         if unreached:
             alerts[name] = replace(alert, to=tuple(route for route in alert.to if route not in unreached))
-    states = {name: each for name, each in record.routes.items() if name not in gone}
+    states = {name: state for name, state in record.routes.items() if name not in gone}
     return replace(record, alerts=alerts, messages=messages, routes=states)
 
 
 def _without(messages: Iterable[Message], route: str, ids: set[str]) -> tuple[Message, ...]:
-    """Return the messages that routes still have to accept, without `ids` for this route."""
-    left = (
-        replace(each, to=tuple(name for name in each.to if name != route)) if each.id in ids else each
-        for each in messages
-    )
-    return tuple(each for each in left if each.to)
+    """Return the messages after a route is done with those that have these ids. One without a route is dropped."""
+    left = []
+    for message in messages:
+        to = tuple(name for name in message.to if name != route) if message.id in ids else message.to
+        if to:
+            left.append(message if to is message.to else replace(message, to=to))
+    return tuple(left)

@@ -16,31 +16,34 @@ _SHOWN: Final = 20
 
 
 def fitted(conditions: Sequence[Condition], known: Collection[str]) -> tuple[Condition, ...]:
-    """Return the conditions with one for each kind and severity of those without room.
+    """Return the conditions. Those for which the record has no room become one for each kind and severity.
 
     The `known` alerts keep their room. Of the others, outages get it first, then other errors.
     """
-    new = [each for each in conditions if each.id not in known and each.settled and not each.muted]
+    sendable = (condition for condition in conditions if condition.settled and not condition.muted)
+    new = [condition for condition in sendable if condition.id not in known]
     new.sort(key=lambda condition: (condition.impact is None, condition.severity != "error"))
     outages = sum(condition.impact is not None for condition in new)
     room = max(0, _ROOM - len(known), min(outages, _ROOM + _RESERVE - len(known)))
-    left = new[room:]
     groups = defaultdict[str, list[Condition]](list)
-    for each in left:
-        groups[f"too-many:{each.kind}:{each.severity}"].append(each)
-    ids = {each.id for each in left}
-    return (*(each for each in conditions if each.id not in ids), *map(_combined, groups, groups.values()))
+    for condition in new[room:]:
+        groups[f"too-many:{condition.kind}:{condition.severity}"].append(condition)
+    without_room = {condition.id for condition in new[room:]}
+    separate = (condition for condition in conditions if condition.id not in without_room)
+    return (*separate, *map(_combined, groups, groups.values()))
 
 
 def _combined(name: str, alike: Sequence[Condition]) -> Condition:
+    """Return one condition that lists similar ones, and is due with the most urgent of them."""
     first = alike[0]
-    lines = [f"{each.title}." for each in alike[:_SHOWN]]
-    lines += [f"And {len(alike) - _SHOWN} more."] if alike[_SHOWN:] else []
+    lines = [f"{condition.title}." for condition in alike[:_SHOWN]]
+    if len(alike) > _SHOWN:
+        lines.append(f"And {len(alike) - _SHOWN} more.")
     title = f"Too many alerts are open to send further {first.severity}s of the kind {first.kind} one by one"
     return Condition(
         problem=only_for_alert(name, first.severity, title, "`pathfleet status --problems` lists all of them."),
         kind=first.kind,
         effect="\n".join(lines),
-        since=min(filter(None, (each.since for each in alike)), default=None),
-        delay=min(0 if each.is_overdue else each.delay for each in alike),
+        since=min(filter(None, (condition.since for condition in alike)), default=None),
+        delay=min(0 if condition.is_overdue else condition.delay for condition in alike),
     )

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
+from msgspec.structs import replace
+
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.document import AlertDelivery, AlertEntry, AlertState, Overview, RouteEntry
 from pathfleet.core.alerts.overflow import fitted
@@ -21,47 +23,54 @@ UNREAD = "cannot read the routes"
 def overview(
     conditions: Iterable[Condition], record: Record, routes: Mapping[str, Route], trouble: str | None = None
 ) -> Overview:
-    """Return the overview."""
-    alerts = sorted(
-        _alerts(conditions, record, routes), key=lambda each: (SEVERITIES.index(each.severity), each.title)
-    )
-    return Overview(tuple(alerts), entries(record, routes), trouble)
+    """Return all alerts, the worst first, and all routes."""
+    alerts = _alert_entries(conditions, record, routes)
+    worst_first = sorted(alerts, key=lambda alert: (SEVERITIES.index(alert.severity), alert.title))
+    return Overview(tuple(worst_first), entries(record, routes), trouble)
 
 
 def entries(record: Record, routes: Mapping[str, Route]) -> tuple[RouteEntry, ...]:
     """Return all routes with their last result."""
-    return tuple(_route(name, routes[name], record) for name in sorted(routes))
+    return tuple(_route_entry(name, routes[name], record) for name in sorted(routes))
 
 
 def without_problem(name: str, record: Record, problems: Collection[Problem]) -> str | None:
-    """Return what became of the alert with an id that no problem has, None if there is no such alert."""
-    full = next((each for each in record.alerts if stands_for(name, each)), None)
-    if full is None:
+    """Return a sentence for an admin who has typed the id of an alert that no problem has. None if no alert has it."""
+    alert_id = next((known for known in record.alerts if stands_for(name, known)), None)
+    if alert_id is None:
         return None
-    alert, (code, _, wwid) = record.alerts[full], full.partition(":")
-    if whole := next((each for each in problems if each.code == code and wwid in (*each.luns, "cluster")), None):
-        return f"this alert is about a part of the problem {whole.short_id} ({whole.title}); use that id"
+    alert = record.alerts[alert_id]
+    code, _, wwid = alert_id.partition(":")
+    for whole in problems:  # `status` has one problem for several LUNs, but each has its own alert
+        if whole.code == code and wwid in (*whole.luns, "cluster"):
+            return f"this alert is about a part of the problem {whole.short_id} ({whole.title}); use that id"
     gone = f'the problem "{alert.title}" is no longer found, so only its alert is left'
     if state_of(alert) in (*UNANNOUNCED, *CLOSING):
         return f"{gone}, which ends by itself in about a minute"
     silent = [problem for problem in problems if problem.silent and problem.nodes[0] in alert.nodes]
     if silent:
         return f'the problem "{alert.title}" may still exist, but {silent[0].title}; first repair {silent[0].short_id}'
-    near = [each.short_id for each in problems if each.severity != "info" and {*each.nodes} & {*alert.nodes}]
-    first = f"; first repair {listed(near)} of `pathfleet status`" if near else ""
-    return f"{gone}, which stays until the nodes confirm the end{first}"
+    on_its_nodes = (problem for problem in problems if not set(problem.nodes).isdisjoint(alert.nodes))
+    to_repair = [problem.short_id for problem in on_its_nodes if problem.severity != "info"]
+    advice = f"; first repair {listed(to_repair)} of `pathfleet status`" if to_repair else ""
+    return f"{gone}, which stays until the nodes confirm the end{advice}"
 
 
-def _alerts(conditions: Iterable[Condition], record: Record, routes: Mapping[str, Route]) -> Iterator[AlertEntry]:
-    left = dict(record.alerts)
-    for each in fitted([*conditions], record.alerts) if record.alerts else conditions:
-        known = left.pop(each.id, None)
-        state: AlertState = "muted" if each.muted else "reported" if known and known.message else "waiting"
-        since = known.since if known else each.since
-        told = each.severity, each.title, each.effect, each.remedy
-        delivery = _delivery(known, record, routes) if known and state == "reported" else None
-        yield AlertEntry(each.id, state, *told, since, each.nodes, known.to if known else (), delivery)
-    for name, alert in left.items():
+def _alert_entries(
+    conditions: Iterable[Condition], record: Record, routes: Mapping[str, Route]
+) -> Iterator[AlertEntry]:
+    """Yield an entry for each current problem, and then for each announced alert whose problem is gone."""
+    absent = dict(record.alerts)
+    for condition in fitted([*conditions], record.alerts) if record.alerts else conditions:
+        state: AlertState = "muted" if condition.muted else "waiting"
+        entry = AlertEntry(condition.id, state, condition.severity, condition.title, nodes=condition.nodes)
+        entry = replace(entry, effect=condition.effect, remedy=condition.remedy, since=condition.since)
+        if alert := absent.pop(condition.id, None):
+            entry = replace(entry, since=alert.since, to=alert.to)
+            if alert.message and not condition.muted:
+                entry = replace(entry, state="reported", delivery=_delivery(alert, record, routes))
+        yield entry
+    for name, alert in absent.items():
         if alert.message and not alert.part_of:
             yield AlertEntry(
                 name, "ending", alert.severity, alert.title, since=alert.since, nodes=alert.nodes, to=alert.to
@@ -69,6 +78,7 @@ def _alerts(conditions: Iterable[Condition], record: Record, routes: Mapping[str
 
 
 def _delivery(alert: Alert, record: Record, routes: Mapping[str, Route]) -> AlertDelivery:
+    """Return how far the messages of an alert have come. It counts as sent only if all its routes have them."""
     addressed = routes.keys() & alert.to
     if not addressed:
         return "no-target"
@@ -84,17 +94,16 @@ def _delivery(alert: Alert, record: Record, routes: Mapping[str, Route]) -> Aler
     return "sent"
 
 
-def _route(name: str, route: Route, record: Record) -> RouteEntry:
+def _route_entry(name: str, route: Route, record: Record) -> RouteEntry:
     state = record.routes.get(name, RouteState())
-    waiting = sum(name in message.to for message in record.messages)
     return RouteEntry(
-        name,
-        route.target,
-        route.only_errors,
-        state.accepted,
-        min((each.since for each in state.refused.values()), default=state.failing),
-        state.error,
-        waiting,
-        state.lost,
-        route.remind_hours,
+        name=name,
+        target=route.target,
+        only_errors=route.only_errors,
+        accepted=state.accepted,
+        failing=min((refusal.since for refusal in state.refused.values()), default=state.failing),
+        error=state.error,
+        waiting=sum(name in message.to for message in record.messages),
+        lost=state.lost,
+        remind_hours=route.remind_hours,
     )

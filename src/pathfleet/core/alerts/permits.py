@@ -49,10 +49,11 @@ class _Bucket:
         self._last_arrival = 0.0
 
     def request(self, node: str, clock: float) -> Permit:
+        """Use a token for a node if there is one. The permit names the nodes that are still waiting."""
         self._tokens = min(BURST, self._tokens + (clock - self._counted_at) / INTERVAL_SECONDS)
         self._counted_at = clock
         if not self._waits(node, clock):
-            if clock - self._last_arrival >= _APART_SECONDS:
+            if clock - self._last_arrival >= _APART_SECONDS:  # a further failure passes the nodes that wait
                 self._tokens = max(self._tokens, 1)
             self._last_arrival = clock
         if self._tokens < 1:

@@ -54,48 +54,30 @@ class Item(Struct, frozen=True):
 
 
 class Interruption(Struct, frozen=True, omit_defaults=True):
-    """The time for which the users of an outage on some `nodes` were without I/O.
-
-    `guests` and `luns` are the first few of them. `was_queued`: the nodes were known to hold that I/O, and kept
-    reporting. `queued_until`: when the first of them can stop holding it. `is_background`: that of its cause.
-    `silent`: the nodes without a report that it probably included, each with its first few last known guests.
-    `awaits_queue`: it is not known yet whether the nodes hold that I/O. `other_luns`: the further LUNs of its cause.
-    With `LUNS_KEPT` in both lists together, it can have more. `is_intermittent`: I/O ran again in between.
-    `is_start_unseen`, `is_end_unseen`: no node was watched just before that time, so the true one can be earlier.
-    """
+    """The time for which the users of an outage on some nodes were without I/O."""
 
     start: Time
     nodes: tuple[str, ...]
-    guests: tuple[str, ...] = ()
-    luns: tuple[str, ...] = ()
+    guests: tuple[str, ...] = ()  # only the first few
+    luns: tuple[str, ...] = ()  # only the first few
     end: Time | None = None
-    was_queued: bool = False
-    queued_until: Time | None = None
-    is_background: bool = False
+    was_queued: bool = False  # the nodes were known to hold that I/O, and kept reporting
+    queued_until: Time | None = None  # when the first node can stop holding it
+    is_background: bool = False  # its cause shares the outage with a more urgent one
+    #: The nodes without a report that it probably included, each with its first few last known guests.
     silent: dict[str, tuple[str, ...]] = {}
-    awaits_queue: bool = False
+    awaits_queue: bool = False  # it is not known yet whether the nodes hold that I/O
+    #: The further LUNs of its cause. With `LUNS_KEPT` in both lists together, it can have more.
     other_luns: tuple[str, ...] = ()
-    is_intermittent: bool = False
-    is_start_unseen: bool = False
-    is_end_unseen: bool = False
+    is_intermittent: bool = False  # I/O ran again in between
+    is_start_unseen: bool = False  # no node was watched just before its start, so the true one can be earlier
+    is_end_unseen: bool = False  # the same for its end
 
 
 class Alert(Struct, frozen=True, omit_defaults=True):
-    """A problem. `since`: epoch seconds. `message`: the id of the message that announced it, to the routes `to`.
+    """A row of the record: a problem, and how it was announced. Times are epoch seconds.
 
-    `over`: when it was first absent. `items`: how it was announced. `muted`: when
-    it was muted after that. `spread`: when further nodes were last announced. `marks`: its failures or
-    guests that were announced, last at `marked`. `waits`: since when further ones are not. `eased`: since when an
-    error is none, although its problem goes on. `expected`: what its nodes expected of its LUNs when it was announced.
-
-    `state.py` makes one state of `message`, `over`, `eased` and `muted`. `down` and `is_slow` are as in `Condition`.
-
-    `impact`: the marks of the outage that it has announced. `provisional`: when that was, if its cause had not
-    settled. `outlasted`: when a wider alert ended without it, until it is sent again. `is_narrowed`: it closes
-    because only a smaller part is still blamed.
-
-    `part_of`: the wider alert that includes it. `interruption`: that of its outage, until its outcome is sent.
-    `is_mistimed`: a clock was set since its start, so its duration is unknown.
+    `state.py` makes one state of `message`, `over`, `eased` and `muted`.
     """
 
     title: str
@@ -103,35 +85,32 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     severity: Severity
     since: Time
     nodes: tuple[str, ...] = ()
-    message: str | None = None
-    to: tuple[str, ...] = ()
-    over: Time | None = None
-    items: tuple[Item, ...] = ()
-    muted: Time | None = None
-    spread: Time | None = None
-    marks: tuple[str, ...] = ()
-    marked: Time | None = None
-    waits: Time | None = None
-    eased: Time | None = None
-    expected: Expected = ()
-    #: Always set, even if empty, because a reader takes a row without it for one that needs a migration.
+    message: str | None = None  # the id of the message that announced it
+    to: tuple[str, ...] = ()  # the routes of its messages
+    over: Time | None = None  # when its problem was first absent
+    items: tuple[Item, ...] = ()  # how it was announced
+    muted: Time | None = None  # when it was muted after its announcement
+    spread: Time | None = None  # when further nodes were last announced; a new value gives a message a new id
+    marks: tuple[str, ...] = ()  # its failures or guests that were announced
+    marked: Time | None = None  # when the `marks` were last announced
+    waits: Time | None = None  # since when further failures or guests wait for a message
+    eased: Time | None = None  # since when an error is milder, although its problem goes on
+    expected: Expected = ()  # what its nodes expected of its LUNs when it was announced
+    #: The part that its title calls down. Always set, even if empty, or a reader would migrate the row.
     down: str | None = None
-    is_slow: bool = False
-    #: Only stored rows have it. `migrations.alerts` moves it to `muted`.
-    silenced: Time | None = None
-    impact: str = ""
-    provisional: Time | None = None
-    outlasted: Time | None = None
-    is_narrowed: bool = False
-    part_of: str | None = None
-    interruption: Interruption | None = None
-    is_mistimed: bool = False
-    #: The LUN to which a path of its LUN has led.
-    other_lun: str = ""
+    is_slow: bool = False  # it is about latency
+    silenced: Time | None = None  # only stored rows have it; `migrations.alerts` moves it to `muted`
+    impact: str = ""  # the marks of the outage that it has announced
+    provisional: Time | None = None  # when it announced that outage, if its cause had not settled
+    outlasted: Time | None = None  # when a wider alert ended without it, until it is sent again
+    is_narrowed: bool = False  # it closes because only a smaller part is still blamed
+    part_of: str | None = None  # the wider alert that includes it
+    interruption: Interruption | None = None  # that of its outage, until its outcome is sent
+    is_mistimed: bool = False  # a clock was set since its start, so its duration is unknown
+    other_lun: str = ""  # the LUN to which a path of its LUN has led
     #: It is from before an upgrade, and no problem has had its id since. So its problem may go on under another id.
     is_inherited: bool = False
-    #: Those that have been without I/O, until a message has their outcome.
-    guests: tuple[Guest, ...] = ()
+    guests: tuple[Guest, ...] = ()  # those that have been without I/O, until a message has their outcome
 
 
 class Failover(Struct, frozen=True):
@@ -218,20 +197,23 @@ class Record(Struct, frozen=True, omit_defaults=True):
 
 def failing_routes(record: Record) -> tuple[tuple[str, str], ...]:
     """Return the routes that have lost a message or keep refusing one, each with the reason."""
-    found = []
+    failing = []
     for name, state in sorted(record.routes.items()):
-        lasts = any(each.last - each.since >= _FAILING_SECONDS for each in state.refused.values())
-        why = [f"it lost {state.lost} message{'s' * (state.lost > 1)}"] if state.lost else []
-        if lasts or (not state.refused and state.tries >= FAILING_TRIES):
-            why.append(f"its last refusal: {state.error}")
-        if why:
-            found.append((name, "; ".join(why)))
-    return tuple(found)
+        reasons = []
+        if state.lost:
+            reasons.append(f"it lost {state.lost} {'messages' if state.lost > 1 else 'message'}")
+        refuses_for_long = any(refusal.last - refusal.since >= _FAILING_SECONDS for refusal in state.refused.values())
+        if refuses_for_long or (not state.refused and state.tries >= FAILING_TRIES):
+            reasons.append(f"its last refusal: {state.error}")
+        if reasons:
+            failing.append((name, "; ".join(reasons)))
+    return tuple(failing)
 
 
 def still_waiting(refusals: Mapping[str, Refusal], messages: Iterable[Message], route: str) -> dict[str, Refusal]:
     """Return the refusals of those messages that a route has yet to accept."""
-    return {each.id: refusals[each.id] for each in messages if route in each.to and each.id in refusals}
+    waiting = (message.id for message in messages if route in message.to)
+    return {name: refusals[name] for name in waiting if name in refusals}
 
 
 FORM: Final = Form(FILE, msgspec.json.Decoder(Record).decode, "it is unknown which alerts were sent", "alerts")
@@ -245,18 +227,16 @@ def decode(content: bytes | None) -> Record:
 
 
 def encode(record: Record) -> bytes:
-    """Return the file. If it is too large, it lacks the LUNs and nodes of items, and then the oldest messages.
-
-    Before those go the items that only repeat their alert, so that 1,000 silent nodes fit.
-    """
-    if len(msgspec.json.encode(record)) > _SIZE_LIMIT:
+    """Return the content of the file. A record that is too large loses details first, and its oldest messages last."""
+    if len(msgspec.json.encode(record)) > _SIZE_LIMIT:  # the lists of nodes, LUNs and users go first
         alerts = {
-            name: replace(each, items=_bare(each.items), expected=(), impact="", interruption=None, guests=())
-            for name, each in record.alerts.items()
+            name: replace(alert, items=_bare(alert.items), expected=(), impact="", interruption=None, guests=())
+            for name, alert in record.alerts.items()
         }
-        messages = tuple(replace(each, alerts=_bare(each.alerts[:_ITEMS_KEPT])) for each in record.messages)
+        messages = tuple(replace(message, alerts=_bare(message.alerts[:_ITEMS_KEPT])) for message in record.messages)
         record = replace(record, alerts=alerts, messages=messages)
     if len(msgspec.json.encode(record.alerts)) > _SIZE_LIMIT * 0.8:
+        # then what only repeats its alert, so that 1,000 silent nodes fit
         repeating = (name for name, alert in record.alerts.items() if len(alert.items) == 1)
         alerts = record.alerts | {name: replace(record.alerts[name], items=()) for name in repeating}
         alerts |= {name: replace(alert, down="") for name, alert in alerts.items() if alert.message}
@@ -267,21 +247,23 @@ def encode(record: Record) -> bytes:
 
 
 def _without_oldest(record: Record, count: int) -> Record:
-    messages, states = record.messages[count:], dict(record.routes)
-    for route, lost in Counter(route for each in record.messages[:count] for route in each.to).items():
+    """Return the record without its oldest messages, which count as lost for their routes."""
+    messages = record.messages[count:]
+    states = dict(record.routes)
+    for route, lost in Counter(route for message in record.messages[:count] for route in message.to).items():
         state = states.get(route, RouteState())
         states[route] = replace(state, lost=state.lost + lost, refused=still_waiting(state.refused, messages, route))
     return replace(record, messages=messages, routes=states)
 
 
 def _bare(items: Iterable[Item]) -> tuple[Item, ...]:
-    return tuple(replace(each, nodes=(), luns=()) for each in items)
+    return tuple(replace(item, nodes=(), luns=()) for item in items)
 
 
 def tested(record: Record, route: str, now: int) -> Record:
-    """Return the record after a route accepted a test: its losses are known, and all that waits is tried at once."""
+    """Return the record after a route accepted a test. Its losses are cleared, and its refused messages are due."""
     before = record.routes.get(route, RouteState())
-    refusals = {name: replace(each, next_try=now) for name, each in before.refused.items()}
+    refusals = {name: replace(refusal, next_try=now) for name, refusal in before.refused.items()}
     state = RouteState(accepted=now, error=before.error if refusals else None, refused=refusals)
     return replace(record, routes={**record.routes, route: state})
 

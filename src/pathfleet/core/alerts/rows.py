@@ -80,11 +80,12 @@ def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert |
 
 
 def _is_of_replaced_part(row: Alert, condition: Condition) -> bool:
-    """Return whether a waiting row is older than all losses that count against its flapping part."""
+    """Return whether a hidden row is older than all losses of its flapping part, as after a replacement."""
     return state_of(row) is State.HIDDEN and entered(row) < condition.first_loss
 
 
 def _while_muted(row: Alert, condition: Condition, now: Now) -> Alert | None:
+    """Return the row of a muted problem, None if it was never announced."""
     row = failed_io_timing.acknowledged(row, now.time)
     # an acknowledged warning that was an outage for a while must end for the pager
     was_outage = bool(row.message) and row.kind != IO_FAILED and _is_milder(row, condition, now)
@@ -114,6 +115,7 @@ def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) ->
     # nodes that have just returned have seen little, so an end before the wider one needs a full minute of evidence
     if sighting is Sighting.UNKNOWN and state_of(row) is State.ENDING:
         return in_state(replace(row, is_narrowed=False), State.OPEN, now.time)
+    # the flapping is now blamed on a part that fewer nodes use, so this end is no repair
     is_narrowed = sighting is Sighting.GONE and mode_of(name) is Mode.UNSTEADY and set(row.nodes) > set(wider.nodes)
     return moved(replace(row, is_narrowed=is_narrowed), sighting, now.time)
 
@@ -139,10 +141,10 @@ def _sighting_of_absent(name: str, row: Alert, now: Now) -> Sighting:
         return Sighting.UNKNOWN
     if _problem_with_same_harm(name, row, now):  # its users still suffer, whatever became of its cause
         return Sighting.UNKNOWN
-    wider = now.superseded_by(name)
-    if wider is None:  # it is repaired
+    successor = now.superseded_by(name)
+    if successor is None:  # it is repaired
         return Sighting.GONE
-    if wider == name and _is_given_up(row, now):  # it still fails, but an admin has decommissioned its paths
+    if successor == name and _is_given_up(row, now):  # it still fails, but an admin has decommissioned its paths
         return Sighting.GONE
     # it still fails, or is hidden by a wider problem
     return Sighting.HARMLESS if _has_lost_its_harm(name, row, now) else Sighting.UNKNOWN
@@ -154,7 +156,7 @@ def _is_hidden_by_silence(row: Alert, now: Now) -> bool:
         return False
     silent = unknown_for(row.kind, now)
     if row.kind in OF_COMPARISON:
-        return not silent.isdisjoint(row.nodes)
+        return not silent.isdisjoint(row.nodes)  # a comparison needs all its nodes
     return silent.issuperset(row.nodes)
 
 
@@ -175,6 +177,7 @@ def _has_lost_its_harm(name: str, row: Alert, now: Now) -> bool:
 
 
 def _may_have_any(item: Item, luns: Collection[str]) -> bool:
+    """Return whether an alert can concern one of some LUNs. An empty or cut list can stand for any LUN."""
     are_all_listed = 0 < len(item.luns) < LUNS_KEPT and bool(luns)
     return not are_all_listed or not set(item.luns).isdisjoint(luns)
 
@@ -191,6 +194,7 @@ def _problem_with_same_harm(name: str, row: Alert, now: Now) -> str | None:
 
 
 def _has_same_harm(item: Item, condition: Condition) -> bool:
+    """Return whether a problem is that of an alert, or also fails I/O, or makes the same LUNs unusable."""
     if item.id == condition.id or item.kind == condition.kind == IO_FAILED:
         return True
     if not (makes_luns_unusable(item) and makes_luns_unusable(condition)):

@@ -18,24 +18,25 @@ TOLERATED_SECONDS: Final = STALE - REFRESH
 
 
 def is_outlier(own: str, peers: Iterable[Column], offsets: Mapping[str, int], now: float) -> bool:
-    """Return whether a clock is far from that of most running agents. In a tie, the first node's counts."""
+    """Return whether a node's clock is far from that of most running agents. In a tie, the first node's counts."""
     if not offsets:
         return False
-    running = {own: offsets.get(own, 0)}
+    offsets_of_running = {own: offsets.get(own, 0)}
     for column in peers:
-        offset, report = offsets.get(column.node, 0), column.published.fabric
+        offset = offsets.get(column.node, 0)
+        report = column.published.fabric
         if column.online and not column.has_stopped and report and abs(now + offset - report.time) <= STALE:
-            running[column.node] = offset
+            offsets_of_running[column.node] = offset
 
-    def agreeing(offset: int) -> int:
-        return sum(abs(other - offset) <= TOLERATED_SECONDS for other in running.values())
+    def count_agreeing(offset: int) -> int:
+        return sum(abs(other - offset) <= TOLERATED_SECONDS for other in offsets_of_running.values())
 
-    reference = max(sorted(running), key=lambda node: agreeing(running[node]))
-    return abs(running[reference] - running[own]) > TOLERATED_SECONDS
+    reference = max(sorted(offsets_of_running), key=lambda node: count_agreeing(offsets_of_running[node]))
+    return abs(offsets_of_running[reference] - offsets_of_running[own]) > TOLERATED_SECONDS
 
 
 def report_lag(columns: Mapping[str, Column], offsets: Mapping[str, int]) -> int:
-    """Return how many seconds late the slowest report that still counts has arrived. It looks like a clock behind."""
+    """Return by how many seconds the slowest current report is late, which shows as a clock that is behind."""
     lags = [-offset for node, offset in offsets.items() if node in columns and not columns[node].doubt]
     return max([0, *lags])
 
@@ -54,7 +55,7 @@ def later_senders(own_version: str, senders: Collection[Column], offsets: Mappin
 
 
 def has_yielding_sender(senders: Collection[Column]) -> bool:
-    """Return whether one of the senders leaves the alerts to another, and so would not step in if that one hangs."""
+    """Return whether the senders run several releases. One with an earlier release steps in for no other."""
     infos = (column.published.info for column in senders)
     known = {_release(info.versions.pathfleet or "") for info in infos if info}
     return len(known - {()}) > 1

@@ -96,7 +96,7 @@ _UNPROVEN: Final = {
 
 
 def item_of(name: str, alert: Alert, now: Now) -> Item:
-    """Return an alert as its last message had it, or as its first one will."""
+    """Return the entry of an alert in a message: as its last message had it, or with a new key for its first."""
     if alert.items:
         return alert.items[0]
     added = min((route.added for route in now.routes.values()), default=0)  # two clusters can have one name
@@ -111,11 +111,14 @@ def unknown_for(kind: str, now: Now) -> frozenset[str]:
 
 def given_up(alert: Alert, now: Now) -> list[bool]:
     """Return for each LUN of an alert whether less of it is expected than before. Empty if that is unknown."""
-    after = now.expected(alert.items[0]) if alert.expected and alert.items else ()
-    return [
-        nodes < max(before[0], 1) or (having >= before[1] and paths < before[2])
-        for before, (nodes, having, paths) in zip(alert.expected, after, strict=False)
-    ]
+    if not alert.expected or not alert.items:
+        return []
+    by_lun = []
+    for before, (nodes, maps, paths) in zip(alert.expected, now.expected(alert.items[0]), strict=False):
+        nodes_before, maps_before, paths_before = before
+        expects_fewer_paths = paths < paths_before and maps >= maps_before  # a lost map also lowers the sum of paths
+        by_lun.append(nodes < max(nodes_before, 1) or expects_fewer_paths)
+    return by_lun
 
 
 def _has_unusable_luns(nodes: Collection[str], now: Now) -> bool:
@@ -128,11 +131,12 @@ def _may_end_by_removal(alert: Alert, now: Now) -> bool:
     if not any(map(now.is_removed, alert.nodes)):
         return False
     if alert.kind in (*_OF_SILENCE, *OF_COMPARISON, "daemon", "last-report-failed") or alert.kind in LOCAL:
-        return True
+        return True  # the evidence of such a problem leaves with its node
     return all(map(now.is_removed, alert.nodes))  # any other node has seen the repair
 
 
 def _ending_of_flapping(alert: Alert, now: Now) -> Ending:
+    """Return why a part no longer counts as flapping. No repair is ever known."""
     replaced_at = now.replaced.get(CauseId.parse(alert.items[0].id).part_id)
     if replaced_at is not None and replaced_at >= alert.since:
         return Ending.REPLACED
@@ -148,7 +152,9 @@ def remainders(alert: Alert, now: Now) -> list[Condition]:
 
 
 def _is_remainder(condition: Condition, item: Item) -> bool:
-    former, current = CauseId.parse(item.cause or ""), CauseId.parse(condition.cause or "")
+    """Return whether another cause about LUNs still has some paths, LUNs and nodes of an alert."""
+    former = CauseId.parse(item.cause or "")
+    current = CauseId.parse(condition.cause or "")
     if condition.id == item.id or not all(cause.wwid and cause.mode is Mode.DOWN for cause in (former, current)):
         return False
     has_same_paths = current.part_id in ("", former.part_id) or PartId.parse(current.part_id).is_node
@@ -176,16 +182,19 @@ def ending_of(alert: Alert, now: Now) -> Ending:
 
 def _ending_by_expectations(alert: Alert, now: Now) -> Ending:
     """Return whether what an alert missed is back, or is no longer expected."""
-    fell = given_up(alert, now)
-    if fell and all(fell):
+    given_up_by_lun = given_up(alert, now)
+    if given_up_by_lun and all(given_up_by_lun):
         return Ending.GIVEN_UP
-    if any(mode_of(item.id) is Mode.UNSTEADY for item in alert.items[:1]):
+    mode = mode_of(alert.items[0].id) if alert.items else None
+    if mode is Mode.UNSTEADY:
         return _ending_of_flapping(alert, now)
-    if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
+    if mode is Mode.STALLED:
         return Ending.REPAIRED
-    if alert.kind == NVME_GONE and fell:  # a reboot or a maintenance window also ends it
+    if alert.kind == NVME_GONE and given_up_by_lun:  # a reboot or a maintenance window also ends it
         is_connected = all(working == total for _, working, total in now.expected(alert.items[0]))
         return Ending.REPAIRED if is_connected else Ending.UNSURE
+    if remainders(alert, now):
+        return Ending.PARTLY
     rule = BY_CODE.get(_CODES.get(alert.kind, alert.kind))
-    ending = Ending.UNSURE if rule and rule.may_leave and (any(fell) or not fell) else Ending.REPAIRED
-    return Ending.PARTLY if remainders(alert, now) else ending
+    is_all_still_expected = bool(given_up_by_lun) and not any(given_up_by_lun)
+    return Ending.UNSURE if rule and rule.may_leave and not is_all_still_expected else Ending.REPAIRED

@@ -71,7 +71,9 @@ def state_of(alert: Alert) -> State:
         return _HIDDEN if alert.over else _WAITING
     if alert.over:
         return _FADING if alert.eased else _ENDING
-    return _EASING if alert.eased else _MUTED if alert.muted else _OPEN
+    if alert.eased:
+        return _EASING
+    return _MUTED if alert.muted else _OPEN
 
 
 def entered(alert: Alert) -> int:
@@ -86,13 +88,11 @@ def is_dormant(alert: Alert, alerts: Mapping[str, Alert]) -> bool:
 
 
 def in_state(alert: Alert, state: State, since: int) -> Alert:
-    """Return an alert in a state. One that was muted falls back to that state until it is announced again."""
-    return replace(
-        alert,
-        over=since if state in (_HIDDEN, *CLOSING) else None,
-        eased=since if state in NO_ERROR else None,
-        muted=alert.muted or (since if state is _MUTED else None),
-    )
+    """Return an alert with the times that make a state. `muted` stays set until the alert is announced again."""
+    over = since if state in (_HIDDEN, *CLOSING) else None
+    eased = since if state in NO_ERROR else None
+    muted = since if state is _MUTED else None
+    return replace(alert, over=over, eased=eased, muted=alert.muted or muted)
 
 
 def moved(alert: Alert, sighting: Sighting, now: int) -> Alert | None:
@@ -101,4 +101,5 @@ def moved(alert: Alert, sighting: Sighting, now: int) -> Alert | None:
     following = _NEXT[state][sighting.value - 1]
     if following is None:
         return None
-    return in_state(alert, following, entered(alert) if following is state or (state, sighting) in _CONTINUED else now)
+    keeps_time = following is state or (state, sighting) in _CONTINUED
+    return in_state(alert, following, entered(alert) if keeps_time else now)

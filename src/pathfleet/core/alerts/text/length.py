@@ -36,32 +36,38 @@ def shortened_to(text: str, fits: Callable[[str], bool], outline: Outline | None
 
 
 def _forms(text: str, outline: Outline) -> Iterator[str]:
-    """Yield the text, then ever shorter forms of it."""
+    """Yield the text, then ever shorter forms of it: without its last details, and then only its main lines."""
     yield text
     paragraphs = text.strip("\n").split("\n\n")
-    link = [paragraphs.pop()] if paragraphs[1:] and paragraphs[-1].startswith(("http://", "https://")) else []
-    end = "\n".join((_SHORTENED, *link))
-    checks = dict.fromkeys(outline.checks)
-
-    def with_users(parts: list[str]) -> list[str]:
-        lost = [f"I/O failed. {each}" for each in checks if not any(each in part for part in parts)]
-        return [*parts[:1], *lost, *parts[1:]]
-
-    if first := outline.summary:
-        for count in range(len(paragraphs) - 1, first + 1, -1):
-            yield "\n\n".join((*with_users(paragraphs[:count]), end))
-        lines = "\n".join(paragraphs[:first]).split("\n")
+    has_link = len(paragraphs) > 1 and paragraphs[-1].startswith(("http://", "https://"))
+    link = [paragraphs.pop()] if has_link else []
+    if outline.summary:
+        for count in range(len(paragraphs) - 1, outline.summary + 1, -1):
+            yield "\n\n".join((*_with_checks(paragraphs[:count], outline), "\n".join((_SHORTENED, *link))))
+        lines = "\n".join(paragraphs[: outline.summary]).split("\n")
+    elif len(paragraphs) > 1:
+        lines = [paragraph.partition("\n")[0] for paragraph in paragraphs]
     else:
-        lines = [each.partition("\n")[0] for each in paragraphs] if paragraphs[1:] else paragraphs[0].split("\n")
-    lines = with_users(lines)
-    for width in (len(text), *_WIDTHS):
-        yield "\n".join((*(cut(each, width) for each in lines), end))
+        lines = paragraphs[0].split("\n")
+    yield from _forms_of_lines(_with_checks(lines, outline), link, len(text))
+
+
+def _with_checks(parts: list[str], outline: Outline) -> list[str]:
+    """Return the parts of a text with the users of failed I/O after the first, unless one of the parts has them."""
+    missing = (check for check in dict.fromkeys(outline.checks) if not any(check in part for part in parts))
+    return [*parts[:1], *(f"I/O failed. {check}" for check in missing), *parts[1:]]
+
+
+def _forms_of_lines(lines: list[str], link: list[str], full_width: int) -> Iterator[str]:
+    """Yield ever shorter forms of some lines: all of them cut, fewer of them, and at last the link or the harm."""
+    for width in (full_width, *_WIDTHS):
+        yield "\n".join((*(cut(line, width) for line in lines), _SHORTENED, *link))
     # the lines of causes are indented, and both kinds have the worst first
-    harm = [cut(each, _WIDTHS[-1]) for each in lines if not each.startswith(" ")]
-    causes = [cut(each, _WIDTHS[-1]) for each in lines if each.startswith(" ")]
-    while harm[1:] or causes[1:]:
+    harm = [cut(line, _WIDTHS[-1]) for line in lines if not line.startswith(" ")]
+    causes = [cut(line, _WIDTHS[-1]) for line in lines if line.startswith(" ")]
+    while len(harm) > 1 or len(causes) > 1:
         max(causes, harm, key=len).pop()
-        yield "\n".join((*harm, *causes, end))
+        yield "\n".join((*harm, *causes, _SHORTENED, *link))
     for width in range(_WIDTHS[-1], 19, -10):
-        yield "\n".join((*(cut(each, width) for each in (*harm, *causes)), *link))
-    yield from (*link, *(cut(each, width) for each in harm for width in range(_WIDTHS[-1], 0, -10)))
+        yield "\n".join((*(cut(line, width) for line in (*harm, *causes)), *link))
+    yield from (*link, *(cut(line, width) for line in harm for width in range(_WIDTHS[-1], 0, -10)))

@@ -59,6 +59,7 @@ def _watched_since(nodes: Iterable[str], now: Now) -> int:
 
 
 def _interrupts(condition: Condition, impact: Impact) -> bool:
+    """Return whether users wait for I/O now. The last report of a node shows only the past."""
     return bool(impact.nodes_without_io or impact.silent) and condition.kind != LAST_REPORT_FAILED
 
 
@@ -82,7 +83,7 @@ def _at_present(condition: Condition, impact: Impact, start: int, now: Now) -> I
 
 
 def _updated(earlier: Interruption, current: Interruption) -> Interruption:
-    """Return an interruption with a later look at it. A look that shows nothing of the queue changes nothing.
+    """Return an interruption joined with its current state. Only a state that shows the queue decides about it.
 
     A queue that is seen late has held I/O from the start, because only a path that returns turns it on again.
     """
@@ -95,44 +96,48 @@ def _updated(earlier: Interruption, current: Interruption) -> Interruption:
 
 
 def _joined(parts: Collection[Interruption]) -> Interruption:
-    """Return several interruptions as one. It has an end only if all have one."""
-    ends = [part.end for part in parts if part.end is not None]
+    """Return several interruptions as one, with its lists cut. It has an end only if all have one."""
+    first = min(parts, key=lambda part: part.start)
+    last = max(parts, key=lambda part: part.end or 0)
+    end = last.end if all(part.end is not None for part in parts) else None
+    nodes = in_order({node for part in parts for node in part.nodes})
+    guests = in_order({guest for part in parts for guest in part.guests})
     luns = sorted({wwid for part in parts for wwid in part.luns})[:LUNS_KEPT]
     other_luns = sorted({wwid for part in parts for wwid in part.other_luns}.difference(luns))
-    first = min(parts, key=lambda part: part.start)
+    deadlines = [part.queued_until for part in parts if part.queued_until]
     return Interruption(
         start=first.start,
-        nodes=tuple(in_order({node for part in parts for node in part.nodes})),
-        guests=tuple(in_order({guest for part in parts for guest in part.guests})[: _GUESTS_NAMED + 1]),
+        nodes=tuple(nodes),
+        guests=tuple(guests[: _GUESTS_NAMED + 1]),  # the additional one shows that they are too many to name
         luns=tuple(luns),
-        end=max(ends) if len(ends) == len(parts) else None,
+        end=end,
         was_queued=all(part.was_queued for part in parts),
-        queued_until=min((part.queued_until for part in parts if part.queued_until), default=None),
+        queued_until=min(deadlines, default=None),
         is_background=all(part.is_background for part in parts),
-        silent=_joined_silent(part.silent for part in parts),
+        silent=_joined_silent(parts),
         other_luns=tuple(other_luns[: LUNS_KEPT - len(luns)]),
         is_intermittent=_has_pause(parts),
         is_start_unseen=first.is_start_unseen,
-        is_end_unseen=max(parts, key=lambda part: part.end or 0).is_end_unseen,
+        is_end_unseen=last.is_end_unseen,
     )
 
 
 def _has_pause(parts: Collection[Interruption]) -> bool:
-    """Return whether the unbroken ones of some interruptions leave a gap in the time of all."""
+    """Return whether I/O has run in between, because the unbroken parts do not cover the time of all parts."""
     unbroken = sorted((part for part in parts if not part.is_intermittent), key=lambda part: part.start)
-    covered: float = min(part.start for part in parts)
+    covered_until: float = min(part.start for part in parts)
     for part in unbroken:
-        if part.start - covered >= _APART_SECONDS:
+        if part.start - covered_until >= _APART_SECONDS:
             return True
-        covered = max(covered, part.end or math.inf)
-    return any((part.end or math.inf) >= covered + _APART_SECONDS for part in parts if covered < math.inf)
+        covered_until = max(covered_until, part.end or math.inf)
+    return any((part.end or math.inf) >= covered_until + _APART_SECONDS for part in parts if covered_until < math.inf)
 
 
-def _joined_silent(parts: Iterable[Mapping[str, Iterable[str]]]) -> dict[str, tuple[str, ...]]:
+def _joined_silent(parts: Iterable[Interruption]) -> dict[str, tuple[str, ...]]:
     """Return the silent nodes of all parts, each with its first few guests."""
     guests: dict[str, set[str]] = {}
     for part in parts:
-        for node, names in part.items():
+        for node, names in part.silent.items():
             guests.setdefault(node, set()).update(names)
     return {node: tuple(in_order(names)[:_GUESTS_NAMED]) for node, names in guests.items()}
 
@@ -143,7 +148,7 @@ def followed(rows: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
     ended = [row.interruption for row in after.values() if row.interruption and row.interruption.end]
     for condition in now.conditions:
         row = after.get(condition.id)
-        if row and not row.message:
+        if row and not row.message:  # before its page, it has an interruption only if it continues an earlier one
             after[condition.id] = replace(row, interruption=_continued(condition, row, ended))
         elif row and row.interruption and condition.impact and _interrupts(condition, condition.impact):
             # after the page, paths fail, a countdown begins, and nodes turn out to be affected or silent
@@ -155,20 +160,20 @@ def followed(rows: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
 
 
 def _with_current_interruption(row: Alert, now: Now) -> Alert:
-    """Return a row whose interruption has an end once the row is no lasting error."""
+    """Return a row whose interruption has ended if the row is no longer an error, and otherwise goes on."""
     interruption = row.interruption
     if interruption is None:
         return row
     if state_of(row) in (State.EASING, *CLOSING):
         end = interruption.end or entered(row)
-        if interruption.end is None:
+        if interruption.end is None:  # it ends now; a node that was not watched may have recovered earlier
             is_end_unseen = _watched_since(interruption.nodes, now) > max(interruption.start, end - CATCH_UP_SECONDS)
             interruption = replace(interruption, is_end_unseen=is_end_unseen)
         return replace(row, interruption=replace(interruption, end=end, was_queued=_was_queued_at(end, interruption)))
     if interruption.end and now.time - interruption.end >= _APART_SECONDS:
         # a path that returns ends the countdown of the queue, and the next outage has its own
         interruption = replace(interruption, is_intermittent=True, queued_until=None)
-    is_in_sight = now.unknown.isdisjoint(interruption.nodes)
+    is_in_sight = now.unknown.isdisjoint(interruption.nodes)  # a node that does not report may fail its I/O
     was_queued = is_in_sight and _was_queued_at(now.time, interruption)
     awaits_queue = is_in_sight and interruption.awaits_queue
     return replace(row, interruption=replace(interruption, end=None, was_queued=was_queued, awaits_queue=awaits_queue))
@@ -196,36 +201,37 @@ def _continued(condition: Condition, row: Alert, ended: Iterable[Interruption]) 
 
 def of(rows: Collection[Alert], now: Now) -> Outcome:
     """Return the outcome of the outage of some rows, which is empty if they had none."""
-    of_io = _of_io(rows, now)
+    io = _io_outcome(rows, now)
     by_state = guest_outcome.by_state(rows, now)
-    sentences = (*of_io.sentences, *guest_outcome.sentences(by_state, rows))
-    return Outcome(sentences, of_io.headline, guest_outcome.lead(by_state))
+    sentences = (*io.sentences, *guest_outcome.sentences(by_state, rows))
+    return Outcome(sentences, io.headline, guest_outcome.lead(by_state))
 
 
-def _of_io(rows: Iterable[Alert], now: Now) -> Outcome:
+def _io_outcome(rows: Iterable[Alert], now: Now) -> Outcome:
+    """Return what the interruptions of some rows have meant for I/O, and where an outage still goes on."""
     interrupted = [row for row in rows if row.interruption]
     if not interrupted:
         return Outcome()
     whole = _joined([row.interruption for row in interrupted if row.interruption])
     is_timed = not any(row.is_mistimed for row in interrupted)
-    without_io = set[str]()
-    still_lost = set[str]()
+    with_any_outage = set[str]()
+    with_same_outage = set[str]()
     for outage in filter(makes_luns_unusable, now.conditions):
         nodes = {*whole.nodes, *whole.silent}.intersection(_nodes_without_io(outage))
-        without_io.update(nodes)
-        still_lost.update(node for node in nodes if _may_share_luns(outage, whole, node))
-    if not without_io:
-        return _of_recovered(whole, now, is_timed=is_timed)
-    if not still_lost:
-        own = _of_recovered(whole, now, is_timed=is_timed)
-        headline = f"Other LUNs still have an outage on {listed(in_order(without_io))}"
-        return Outcome((*own.sentences, f"{headline}. See `pathfleet status`."), own.headline or headline)
-    headline = f"There is still an outage on {listed(in_order(without_io))}"
-    recovered = tuple(node for node in whole.nodes if node not in still_lost)
-    silent = {node: guests for node, guests in whole.silent.items() if node not in still_lost}
-    others = replace(whole, nodes=recovered, guests=(), silent=silent)
-    of_others = _of_recovered(others, now, is_timed=is_timed) if recovered or silent else Outcome()
-    return Outcome((f"{headline}. See `pathfleet status`.", *of_others.sentences), headline)
+        with_any_outage.update(nodes)
+        with_same_outage.update(node for node in nodes if _may_share_luns(outage, whole, node))
+    if with_same_outage:  # only the other nodes have an outcome yet
+        headline = f"There is still an outage on {listed(in_order(with_any_outage))}"
+        recovered = tuple(node for node in whole.nodes if node not in with_same_outage)
+        silent = {node: guests for node, guests in whole.silent.items() if node not in with_same_outage}
+        others = replace(whole, nodes=recovered, guests=(), silent=silent)
+        outcome = _recovered_outcome(others, now, is_timed=is_timed) if recovered or silent else Outcome()
+        return Outcome((f"{headline}. See `pathfleet status`.", *outcome.sentences), headline)
+    outcome = _recovered_outcome(whole, now, is_timed=is_timed)
+    if with_any_outage:
+        headline = f"Other LUNs still have an outage on {listed(in_order(with_any_outage))}"
+        return Outcome((*outcome.sentences, f"{headline}. See `pathfleet status`."), outcome.headline or headline)
+    return outcome
 
 
 def _may_share_luns(outage: Condition, interruption: Interruption, node: str) -> bool:
@@ -235,15 +241,15 @@ def _may_share_luns(outage: Condition, interruption: Interruption, node: str) ->
     return own is None or not outage.luns or has_unnamed_disks or not set(own).isdisjoint(outage.luns)
 
 
-def _of_recovered(interruption: Interruption, now: Now, *, is_timed: bool) -> Outcome:
-    """Return the outcome for nodes whose outage is over."""
+def _recovered_outcome(interruption: Interruption, now: Now, *, is_timed: bool) -> Outcome:
+    """Return the outcome for nodes whose outage is over: I/O has failed, that is unknown, or it was only queued."""
     all_nodes = tuple(in_order({*interruption.nodes, *interruption.silent}))
     aftermath = now.aftermath(replace(interruption, nodes=all_nodes))
     silent = {node: guests for node, guests in interruption.silent.items() if node not in aftermath.failed}
     unwatched = [node for node in interruption.nodes if node in aftermath.unwatched]
     interruption = replace(interruption, nodes=tuple(in_order({*interruption.nodes, *aftermath.failed})))
     if not interruption.nodes:
-        return Outcome(_doubt((), silent))
+        return Outcome(_unknown_sentences((), silent))
     harmed = {user.name for failure in aftermath.failed.values() for user in failure.users}
     if aftermath.failed and harmed.isdisjoint(interruption.guests):  # "some of it failed" is not true of these
         interruption = replace(interruption, guests=())
@@ -252,12 +258,16 @@ def _of_recovered(interruption: Interruption, now: Now, *, is_timed: bool) -> Ou
     extent = f"on and off for {duration}" if interruption.is_intermittent else f"for {duration}"
     interrupted = f"I/O {users} was interrupted {extent}."
     if aftermath.failed:
-        sentences = interrupted, f"Some of it failed. {to_check(aftermath.failed)}", *_doubt(unwatched, silent)
+        sentences = (
+            interrupted,
+            f"Some of it failed. {to_check(aftermath.failed)}",
+            *_unknown_sentences(unwatched, silent),
+        )
         return Outcome(sentences, "I/O failed: check the guests and mounts")
     if not unwatched and (interruption.is_start_unseen or not interruption.was_queued):
-        unwatched = list(interruption.nodes)
+        unwatched = list(interruption.nodes)  # no failure is known, but only a queue from the start proves none
     if unwatched or silent:
-        return Outcome((interrupted, *_doubt(unwatched, silent)))
+        return Outcome((interrupted, *_unknown_sentences(unwatched, silent)))
     hosts = "hosts" if len(interruption.nodes) > 1 else "host"  # a guest's own timeout can still have run out
     return Outcome((f"I/O {users} was queued {extent}. None failed on the {hosts}.",))
 
@@ -273,6 +283,7 @@ def _users(interruption: Interruption) -> str:
 
 
 def _duration(interruption: Interruption, now: Now) -> str:
+    """Return a text such as `about 40 s`, which admits if no agent has seen the start or the end."""
     if interruption.is_start_unseen and interruption.is_end_unseen:
         return "an unknown time"
     seconds = (interruption.end or now.time) - interruption.start
@@ -282,7 +293,8 @@ def _duration(interruption: Interruption, now: Now) -> str:
     return f"up to about {text}" if interruption.is_end_unseen else f"about {text}"
 
 
-def _doubt(unwatched: Collection[str], silent: Mapping[str, Iterable[str]]) -> tuple[str, ...]:
+def _unknown_sentences(unwatched: Collection[str], silent: Mapping[str, Iterable[str]]) -> tuple[str, ...]:
+    """Return the sentence about nodes on which I/O may have failed unnoticed, or none without such nodes."""
     nodes = in_order({*unwatched, *silent})
     if not nodes:
         return ()

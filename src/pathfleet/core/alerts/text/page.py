@@ -41,6 +41,7 @@ def sections(
 def _summary(
     conditions: Sequence[Condition], undescribed: Sequence[Condition], harms: Sequence[Harm], now: Now
 ) -> list[str]:
+    """Return the first lines of a page: the worst harm, the time left, the cause, the first step, and the rest."""
     first, *others = conditions
     worst = [harm for harm in harms if harm.severity == first.severity]
     if worst:
@@ -77,6 +78,7 @@ def _time_left(conditions: Sequence[Condition], harms: Iterable[Harm], now: Now)
 
 
 def _cause(condition: Condition) -> str:
+    """Return the line about the cause of a condition, which admits if that has not settled."""
     problem = condition.problem
     if condition.diagnosis:
         return f"{_with_id(condition.diagnosis, problem)}."

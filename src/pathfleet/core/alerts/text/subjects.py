@@ -19,30 +19,33 @@ def subjects(
     conditions: Sequence[Condition], examined: Examined, parts: Mapping[str, Part], names: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the subject of each condition by id, the worst harm first. `names`: those that admins gave to parts."""
-    found = []
-    for told in conditions:
-        harm = headline(problems_of([told]), examined)
-        cause = examined.cause_of(told.problem)
-        other = _alternative(cause, parts, names) if cause else ""
-        follows_a_repair = told.kind in STUCK_CODES
-        rank = SEVERITIES.index(told.severity), told.is_background, follows_a_repair, harm.rank if harm else math.inf
-        found.append((rank, told.id, _subject(told, harm, other)))
-    return {name: subject for _, name, subject in sorted(found, key=lambda ranked: ranked[0])}
+    ranked = []
+    for condition in conditions:
+        harm = headline(problems_of([condition]), examined)
+        cause = examined.cause_of(condition.problem)
+        other_part = _alternative(cause, parts, names) if cause else ""
+        follows_a_repair = condition.kind in STUCK_CODES  # such guests can resume only after the other faults
+        harm_rank = harm.rank if harm else math.inf
+        rank = SEVERITIES.index(condition.severity), condition.is_background, follows_a_repair, harm_rank
+        ranked.append((rank, condition.id, _subject(condition, harm, other_part)))
+    return {name: subject for _, name, subject in sorted(ranked, key=lambda entry: entry[0])}
 
 
-def _subject(told: Condition, harm: Headline | None, other: str) -> str:
-    title = told.title
-    if other:
-        title = f"{told.down} or {other} is down" if told.down else f"{title} (or {other})"
-    if told.is_provisional:
+def _subject(condition: Condition, harm: Headline | None, other_part: str) -> str:
+    """Return the harm of a condition and then its cause. `other_part` may be at fault instead."""
+    title = condition.title
+    if other_part:
+        title = f"{condition.down} or {other_part} is down" if condition.down else f"{title} (or {other_part})"
+    if condition.is_provisional:
         title = f"Possible cause: {title}"
     if harm is None:
         return title
     if harm.kind == UNUSED:  # it must not read like an outage
         return f"No known user: {title}"
-    guests = harm.guests and f": {harm.guests}"
-    # the title of a finding is its harm, but does not count the paths that are left
-    return f"{harm.text}{guests}. {title}" if told.cause or harm.kind in ("last", PROBABLY_HIT) else title + guests
+    guests = f": {harm.guests}" if harm.guests else ""
+    if condition.cause or harm.kind in ("last", PROBABLY_HIT):
+        return f"{harm.text}{guests}. {title}"
+    return title + guests  # the title of a finding is its harm, except that it does not count the paths that are left
 
 
 def _alternative(cause: CauseEntry, parts: Mapping[str, Part], names: Mapping[str, str]) -> str:

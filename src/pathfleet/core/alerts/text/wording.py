@@ -9,7 +9,6 @@ from urllib.parse import urlencode
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import failed_io_timing
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Event, Failover, Item, Message, message_id
 from pathfleet.core.alerts.situation import Ending, Now, ending_of, item_of, remainders
@@ -17,6 +16,7 @@ from pathfleet.core.alerts.state import NO_ERROR, entered, state_of
 from pathfleet.core.alerts.text import outcome, page
 from pathfleet.core.alerts.text.length import Outline
 from pathfleet.core.alerts.text.page import moment
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.text import words
 from pathfleet.core.text.quantities import duration_text
@@ -25,7 +25,8 @@ from pathfleet.core.text.words import listed
 _SHOWN: Final = 20
 _NO_OUTCOME: Final = outcome.Outcome()
 _EASED: Final = "Downgraded to warning: "
-_ASTRAY: Final = "path-of-another-lun"
+_NOT_REPEATED: Final = "Not repeated: "
+_PATH_OF_ANOTHER_LUN: Final = "path-of-another-lun"
 _STAYS_A_WARNING: Final = (
     "It has not happened again. It stays a warning until its guests were restarted and its file "
     "systems mounted again, or you acknowledge it."
@@ -45,7 +46,7 @@ _ENDINGS: Final = {
     Ending.STILL_FAILED: ("Closed: ", "The state of {nodes} is known again, and it still cannot use some LUNs"),
     Ending.UNMEASURED: ("Closed: ", "{title}.\nIt has too little I/O to be measured, so it may still be slow"),
     Ending.QUIET: (
-        failed_io_timing.PREFIX,
+        _NOT_REPEATED,
         "{title}.\nIt has been stable for a while. Unless you repaired it, it may fail again",
     ),
     Ending.REPLACED: ("Closed: ", "{title}.\nIt was marked as replaced, so its earlier failures no longer count"),
@@ -70,11 +71,14 @@ _ENDINGS: Final = {
         ),
     ),
     Ending.NOT_RUNNING: ("Closed: ", "This no longer shows: {title}"),
-    Ending.NO_NOTICE: (
-        failed_io_timing.PREFIX,
-        "{title}.\nUnless you have added space, the pool is still nearly full",
+    Ending.NO_NOTICE: (_NOT_REPEATED, "{title}.\nUnless you have added space, the pool is still nearly full"),
+    Ending.NOT_REPEATED: (
+        _NOT_REPEATED,
+        (
+            "{title}.\nIt has not happened again, so the alert is closed. Check the file systems of the guests and "
+            "mounts in the earlier message, unless you have."
+        ),
     ),
-    Ending.NOT_REPEATED: (failed_io_timing.PREFIX, "{title}.\n" + failed_io_timing.ENDING),
 }
 
 
@@ -94,8 +98,8 @@ def beginning(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, includ
     if included:
         titles = (alert.title for alert in included[:_SHOWN])
         details.append("\n".join(("This includes what was reported before:", *titles)))
-    count = sum(not condition.is_background for condition in conditions.values())
-    message = _message("begin", alerts, _topic(subjects[shown[0].id], count), head + details, now)
+    foreground_count = sum(not condition.is_background for condition in conditions.values())
+    message = _message("begin", alerts, _topic(subjects[shown[0].id], foreground_count), head + details, now)
 
     own_subjects = {item.key: _clean(subjects[item.id]) for item in message.alerts if item.id in subjects}
     outline = Outline(
@@ -164,18 +168,18 @@ def end(
     """
     alerts = dict(sorted(alerts.items(), key=lambda named: _place_in_end(named[1])))
     over = [alert for alert in alerts.values() if state_of(alert) not in NO_ERROR]
-    ending = _common_ending(over, now) if over else None
+    ending = _common_ending(over, now) if over else None  # None if all are only downgraded
     first = next(iter(alerts.values()))
     headline = result.headline
-    if not headline and any(alert.kind == _ASTRAY for alert in over):
+    if not headline and any(alert.kind == _PATH_OF_ANOTHER_LUN for alert in over):
         headline = "Check the data on both LUNs"
     topic = _topic(first.title, len(over or alerts)) + _clean(f". {headline}" if headline else "")
 
-    parts = [_end(alert, now) for alert in (*[*alerts.values()][:_SHOWN], *lasting[:_SHOWN])]
+    parts = [_end_paragraph(alert, now) for alert in (*[*alerts.values()][:_SHOWN], *lasting[:_SHOWN])]
     parts[0] = "\n".join((*result.sentences, parts[0]))
     prefix = _clean(result.lead) + (_ENDINGS[ending][0] if ending else _EASED)
     message = _message("end", alerts, prefix + topic, parts, now)
-    if ending is Ending.REPAIRED and not result.lead:
+    if ending is Ending.REPAIRED and not result.lead:  # nothing is resolved while guests are still down
         message = replace(message, topic=topic, is_resolved=True)
     return replace(message, to=to)
 
@@ -186,6 +190,7 @@ def _place_in_end(alert: Alert) -> tuple[bool, bool]:
 
 
 def _common_ending(alerts: Sequence[Alert], now: Now) -> Ending:
+    """Return the one ending that the subject of several alerts can claim."""
     endings = {ending_of(alert, now) for alert in alerts}
     if endings == {Ending.GIVEN_UP, Ending.REMOVED}:
         return Ending.GIVEN_UP
@@ -197,7 +202,7 @@ UNPAGED: Final = message_id("unpaged")
 
 
 def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
-    """Yield what tells a message from others about the same alerts. All nodes must agree on it exactly.
+    """Yield the texts from which the id of a message is made. All nodes must agree on them exactly.
 
     `occasion`: the time and routes of a reminder, whose alerts are the same each time.
     """
@@ -232,18 +237,18 @@ def _message(event: Event, alerts: Mapping[str, Alert], topic: str, parts: list[
     severity = "" if event == "end" else f"{first.severity}: "
     tag = f"[{now.cluster}] {severity}" if now.cluster else ""
     return Message(
-        message_id(event, *_id_parts(event, alerts)),
-        event,
-        first.severity,
-        now.time,
-        _clean(tag) + topic,
-        "\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
-        (),
-        None if first.message == UNPAGED else first.message,  # unrelated mails must not share a thread
-        items[0].key,
-        now.cluster,
-        items,
-        topic,
+        id=message_id(event, *_id_parts(event, alerts)),
+        event=event,
+        severity=first.severity,
+        time=now.time,
+        title=_clean(tag) + topic,
+        text="\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
+        to=(),
+        about=None if first.message == UNPAGED else first.message,  # unrelated mails must not share a thread
+        key=items[0].key,
+        cluster=now.cluster,
+        alerts=items,
+        topic=topic,
         outline=Outline(places=_places(items, (), parts)),
     )
 
@@ -256,7 +261,7 @@ def _link(item: Item, alert: Alert, now: Now) -> str | None:
 
 
 def _places(items: Sequence[Item], head: Sequence[str], parts: Sequence[str]) -> dict[str, int]:
-    """Return by key the number of the paragraph with which the part of each alert begins."""
+    """Return by key the number of the paragraph with which the text of each alert begins. `head` precedes them."""
     starts = [0, *accumulate(part.count("\n\n") + 1 for part in (*head, *parts))]
     return dict(zip((item.key for item in items[:_SHOWN]), starts[len(head) :], strict=False))
 
@@ -267,35 +272,44 @@ def _topic(title: str, count: int) -> str:
 
 def _clean(line: str) -> str:
     """Return a line without control characters, because devices choose some names."""
-    return "".join(each if each.isprintable() else "\N{REPLACEMENT CHARACTER}" for each in line)
+    return "".join(char if char.isprintable() else "\N{REPLACEMENT CHARACTER}" for char in line)
 
 
 def _mixed_up(alert: Alert) -> str:
-    """Return the LUNs that an array has mixed up."""
+    """Return the words for the two LUNs that an array has mixed up, by name if both are known."""
     luns = [wwid for item in alert.items[:1] for wwid in item.luns]
     if luns and alert.other_lun:
         return f"LUN {listed(luns)} and on LUN {alert.other_lun}"
     return "each LUN of this alert, and on the LUN that had its number"
 
 
-def _end(alert: Alert, now: Now) -> str:
-    ending, time = ending_of(alert, now), moment(entered(alert), now.zone)
+def _end_paragraph(alert: Alert, now: Now) -> str:
+    """Return the text about an alert that is over: how it has ended, what to check, and when that was."""
+    if state_of(alert) in NO_ERROR:
+        return _downgrade_paragraph(alert, now)
+    ending = ending_of(alert, now)
     lasting = "; ".join(condition.title for condition in remainders(alert, now)[:_SHOWN])
     text = _ENDINGS[ending][1].format(title=alert.title, nodes=listed(alert.nodes, _SHOWN), remainders=lasting)
-    if ending is Ending.NOT_REPEATED:
-        return f"{alert.title}.\n{_STAYS_A_WARNING}" if state_of(alert) in NO_ERROR else text
-    if state_of(alert) in NO_ERROR:
-        if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
-            return f"{alert.title}.\nThe component still fails. No stall has been seen since {time}."
-        return f"{alert.title}.\nThis goes on, but has not been an error since {time}."
+    if ending is Ending.NOT_REPEATED:  # failed I/O was over when it was found, so it has no time of repair
+        return text
     if ending is Ending.REPAIRED and alert.down:
         text = f"{alert.down} works again"
     if alert.kind == "last-report-failed":
         text += ".\nI/O may have failed while the state was unknown. Check the guests and mounts on these LUNs"
-    if alert.kind == _ASTRAY:
+    if alert.kind == _PATH_OF_ANOTHER_LUN:
         text += f".\nWrites may have reached the wrong volume. Check the data on {_mixed_up(alert)}"
-    word = "Resolved" if ending is Ending.REPAIRED else "Closed"
+    text += f".\n{'Resolved' if ending is Ending.REPAIRED else 'Closed'} at {moment(entered(alert), now.zone)}"
     is_unseen = alert.interruption and (alert.interruption.is_start_unseen or alert.interruption.is_end_unseen)
     if alert.is_narrowed or alert.is_mistimed or is_unseen:  # a narrowed one lost its start when it was replaced
-        return f"{text}.\n{word} at {time}."
-    return f"{text}.\n{word} at {time}, after {duration_text(entered(alert) - alert.since)}."
+        return f"{text}."
+    return f"{text}, after {duration_text(entered(alert) - alert.since)}."
+
+
+def _downgrade_paragraph(alert: Alert, now: Now) -> str:
+    """Return the text about an error that goes on as a warning or as maintenance."""
+    if alert.kind == IO_FAILED:
+        return f"{alert.title}.\n{_STAYS_A_WARNING}"
+    time = moment(entered(alert), now.zone)
+    if alert.items and mode_of(alert.items[0].id) is Mode.STALLED:
+        return f"{alert.title}.\nThe component still fails. No stall has been seen since {time}."
+    return f"{alert.title}.\nThis goes on, but has not been an error since {time}."
