@@ -125,19 +125,19 @@ async def test(call: Call, name: Name) -> Sent:
 async def elsewhere(
     live: Live, peers: Peers, own: str, senders: Callable[[], list[str] | None] = lambda: None
 ) -> Elsewhere:
-    """Return the answers of the other nodes about a failure of the store, or of the `senders` and some more."""
+    """Ask other nodes about a failure of the store. A large cluster asks only its `senders` and a few more."""
 
-    async def one(node: str) -> Elsewhere:
+    async def ask_node(node: str) -> Elsewhere:
         path = ("cluster", "multipath", "alerts", "outage")
         try:
             return await peers.ask(node, path, Elsewhere, deadline_seconds=_DEADLINE_SECONDS, may_be_offline=True)
         except PathfleetError:
             return Elsewhere()
 
-    first = senders()
-    nodes = live.columns if first is None else {*first, *sorted(live.columns)[:SMALL]}
-    found = await asyncio.gather(*(one(node) for node in nodes if node != own))
-    return Elsewhere.of(found)
+    sender_names = senders()
+    nodes = live.columns if sender_names is None else {*sender_names, *sorted(live.columns)[:SMALL]}
+    answers = await asyncio.gather(*(ask_node(node) for node in nodes if node != own))
+    return Elsewhere.of(answers)
 
 
 class PermitQuery(Struct, frozen=True, rename="kebab"):

@@ -24,14 +24,17 @@ _WRITE_SECONDS: Final = 3.0
 async def read(store: Store, now: int) -> Deliveries:
     """Return all deliveries. If they cannot be read, all time is a gap."""
     try:
-        file, kept = await store.read(deliveries.FILE), await store.read(record.FILE)
-        if not (kept and record.FORM.is_later(kept.content)):  # else nodes send without writing it
-            # a backup has the routes, but not what they got
-            known = record_file.decode(kept.content) if kept else Record() if await store.read(routes.FILE) else None
-            return deliveries.decode(file.content if file else None, known, now)
+        file = await store.read(deliveries.FILE)
+        kept = await store.read(record.FILE)
+        if kept and record.FORM.is_later(kept.content):  # nodes then send without writing either file
+            return Deliveries(gaps=((0, now),))
+        known = record_file.decode(kept.content) if kept else None
+        if not kept and await store.read(routes.FILE):
+            known = Record()  # a backup has the routes, but not what they got
+        return deliveries.decode(file.content if file else None, known, now)
     except PathfleetError as error:
         log.debug("deliveries-not-read error=%s", error)
-    return Deliveries(gaps=((0, now),))
+        return Deliveries(gaps=((0, now),))
 
 
 async def add(store: Store, new: Sequence[Delivery], before: Record | None, after: Record, now: int) -> None:

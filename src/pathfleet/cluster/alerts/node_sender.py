@@ -68,7 +68,7 @@ class Report(Protocol):
 
     @property
     def may_have_impact(self) -> bool:
-        """Whether they are worth judging."""
+        """Whether they can show lost LUNs or failed I/O. If not, the rules need not run."""
 
     def values(self) -> Mapping[str, bytes] | None:
         """Return them as the store would have them, None without any."""

@@ -75,7 +75,7 @@ class OwnImpact:
         return keeps_deadline and clock - self.grown_at >= _OVERDUE_SECONDS
 
     def informed(self, routes: Mapping[str, Route]) -> set[str]:
-        """Return those routes that the cluster is known to have served."""
+        """Return the routes that are known to have the cluster's message about it."""
         if self.is_decided:
             return routes.keys() - node_impact.waiting_routes(self.shared, self.condition)
         return node_impact.informed_routes(self.shared, self.condition)
@@ -196,7 +196,7 @@ class OwnView:
         return outage.grown_at
 
     def forget_unconfirmed_records(self) -> None:
-        """Note that the store fails. If it has not worked during an impact, its record may be out of date."""
+        """Drop the cluster's record from each impact during which the store has not worked. It may be out of date."""
         for impact in self.impacts.values():
             if not impact.has_had_store:
                 impact.shared = Record()

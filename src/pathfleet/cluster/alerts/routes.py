@@ -74,14 +74,14 @@ async def add(
 
     async with noted(store, f"added notification target {name}"):
         await change_file(store, routes.FILE, change)
-    await _notify(store, name, RouteState(), is_first=not known)
+    await _note_in_record(store, name, RouteState(), is_first=not known)
     return True
 
 
 def _plan_addition(known: Mapping[str, Route], name: str, route: Route, checked: Result) -> ChangePlan:
     """Return the plan to add a route. Raises BadRequest, Busy."""
-    if _is_there(known, name, route) or _is_there(known, name, _secured(route, checked)):
-        warnings = (checked.exposure,) if checked.exposure and _is_there(known, name, route) else ()
+    if _has_same_route(known, name, route) or _has_same_route(known, name, _secured(route, checked)):
+        warnings = (checked.exposure,) if checked.exposure and _has_same_route(known, name, route) else ()
         return ChangePlan(no_change=f"notification target {name} exists already", warnings=warnings)
     if checked.exposure and not checked.tls_options:
         raise BadRequest({"url": checked.exposure})
@@ -94,13 +94,13 @@ def _plan_addition(known: Mapping[str, Route], name: str, route: Route, checked:
 
 
 def _secured(route: Route, checked: Result) -> Route:
-    """Return a route that needs TLS for its password. That is in its URL, so that every node obeys it."""
+    """Return a route with the options that require TLS for its password. In its URL, every node obeys them."""
     if not checked.tls_options:
         return route
     return replace(route, url=route.url + ("&" if "?" in route.url else "?") + checked.tls_options)
 
 
-def _is_there(known: Mapping[str, Route], name: str, route: Route) -> bool:
+def _has_same_route(known: Mapping[str, Route], name: str, route: Route) -> bool:
     return name in known and replace(known[name], added=route.added) == route
 
 
@@ -117,7 +117,7 @@ def _check_room(known: Mapping[str, Route], name: str, route: Route) -> None:
 
 
 async def _check_proxmox(store: Store, route: Route) -> Result:
-    """Raise Refused unless every agent can send to the route; StoreError."""
+    """Return the check of a URL that seems to mean Proxmox VE. Raises Refused unless all agents can use it."""
     if not platform_of(store).has_notifications:
         raise Refused(f"the cluster store is not that of Proxmox VE; use `{routes.LOCAL_ROOT}` or another URL")
     if route.url != routes.PROXMOX:
@@ -154,7 +154,7 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
     async with noted(store, f"removed notification target {name}"):
         await removals.note(store, routes.mark(name, known[name]), "removed")
         await change_file(store, routes.FILE, change)
-    await _notify(store, name, None)
+    await _note_in_record(store, name, None)
     return True
 
 
@@ -169,20 +169,22 @@ def _plan_removal(known: Mapping[str, Route], name: str) -> ChangePlan:
     )
 
 
-async def _notify(store: Store, name: str, state: RouteState | None, *, is_first: bool = False) -> None:
-    """Write the change to the record as well: on Proxmox VE, agents do not see that a private file changed."""
+async def _note_in_record(store: Store, name: str, state: RouteState | None, *, is_first: bool = False) -> None:
+    """Set or remove the state of a route. On Proxmox VE, only this shows agents that the private file has changed."""
 
     def change(known: Record) -> Record:
-        others = {other: each for other, each in known.routes.items() if other != name}
-        return replace(known, routes={**others, name: state} if state else others)
+        states = {other: kept for other, kept in known.routes.items() if other != name}
+        return replace(known, routes={**states, name: state} if state else states)
 
     with suppress(LaterRelease):  # the route is stored already
         before, after = await record_file.change_record(store, change)
         now = int(time.time())
-        dropped = (left for left in deliveries.waiting(before or after) if left.route == name and state is None)
-        ended = [deliveries.given_up(left, "the notification target was removed", now) for left in dropped]
-        # restored routes have no record, but may have got messages
-        await alert_deliveries.add(store, ended, before if is_first else before or Record(), after, now)
+        waiting = deliveries.waiting(before or after) if state is None else ()
+        dropped = (delivery for delivery in waiting if delivery.route == name)
+        ended = [deliveries.given_up(delivery, "the notification target was removed", now) for delivery in dropped]
+        if not is_first:  # restored routes have no record, but may have got messages
+            before = before or Record()
+        await alert_deliveries.add(store, ended, before, after, now)
 
 
 async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
@@ -214,7 +216,7 @@ async def _keep_result(store: Store, result: Callable[[Record], Record], deliver
 
 
 def failing(known: Record, name: str, error: str | None, since: int) -> Record:
-    """Return the record after a route refused a message that is not in it. The others keep their tries."""
+    """Return the record with a route as failing, after it refused a message that is not in the record."""
     before = known.routes.get(name, RouteState())
     return replace(known, routes={**known.routes, name: replace(before, failing=before.failing or since, error=error)})
 

@@ -133,6 +133,7 @@ async def check_url(route: Route) -> Result:
 async def _run(
     route: Route, message: Message | None, deadline_seconds: float, standby: Standby | None = None
 ) -> Result:
+    """Return the result of a delivery by the standby, or by a new process if the standby is not ready."""
     until = time.monotonic() + max(deadline_seconds - _REPORT_SECONDS, deadline_seconds / 2)
     letter = msgspec.json.encode(Letter(route.url, message, until))
     if standby:
@@ -199,7 +200,7 @@ def _environment() -> dict[str, str]:
     """Return the variables of the child process: its modules, and how to reach other machines."""
     kept = {name: value for name, value in os.environ.items() if name == "PATH" or name.lower().endswith("_proxy")}
     # Apprise would trust only the authorities of a Python package, not those of the admin
-    authorities = next(({"REQUESTS_CA_BUNDLE": each} for each in _AUTHORITIES if Path(each).exists()), {})
+    authorities = next(({"REQUESTS_CA_BUNDLE": file} for file in _AUTHORITIES if Path(file).exists()), {})
     # Apprise names some receivers by their place in a list, which must be the same in each try
     kept["PYTHONHASHSEED"] = "0"
     return {**kept, **authorities, "PYTHONPATH": str(Path(__file__).parents[3]), "LC_ALL": "C.UTF-8"}

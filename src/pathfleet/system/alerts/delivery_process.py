@@ -73,6 +73,7 @@ def delivered(letter: Letter) -> str | None:
 
 
 def _tried(letter: Letter, progress: Progress) -> str | None:
+    """Make one try to deliver a letter. Return the reason of a failure without secrets, None after a success."""
     try:
         error = _by_mail_to_root(letter, progress) if letter.url == LOCAL_ROOT else _by_apprise(letter, progress)
     except (OSError, smtplib.SMTPException, ValueError) as problem:
@@ -93,23 +94,22 @@ def _by_mail_to_root(letter: Letter, progress: Progress) -> str | None:
 
 
 def _by_apprise(letter: Letter, progress: Progress) -> str | None:
+    """Check a URL of Apprise, and deliver the letter's message if it has one. Return the reason of a failure."""
     import apprise  # noqa: PLC0415 - takes half a second
     from apprise.plugins.email.base import NotifyEmail  # noqa: PLC0415
 
     from pathfleet.system.alerts.exposure import exposure, tls_options  # noqa: PLC0415
     from pathfleet.system.alerts.services import checked_redirects, instantiate, send  # noqa: PLC0415
 
-    url, message = letter.url, letter.message
-    with apprise.LogCapture(  # type: ignore[no-untyped-call]
-        level=apprise.logging.WARNING, fmt="%(message)s"
-    ) as log:
+    url = letter.url
+    message = letter.message
+    with apprise.LogCapture(level=apprise.logging.WARNING, fmt="%(message)s") as log:  # type: ignore[no-untyped-call]
         service = instantiate(url)
         if service is None:
-            is_web = url.lower().startswith(("http://", "https://"))
-            hint = (
-                "; for a webhook, write json:// instead of http://, or jsons:// instead of https://" if is_web else ""
-            )
-            return f"Apprise does not accept this URL: {log.getvalue().strip() or 'unknown service'}{hint}"
+            reason = f"Apprise does not accept this URL: {log.getvalue().strip() or 'unknown service'}"
+            if url.lower().startswith(("http://", "https://")):
+                reason += "; for a webhook, write json:// instead of http://, or jsons:// instead of https://"
+            return reason
         # such as a receiver that it has dropped; to install PGP would not help, and a deprecated option works
         remarks = (line for line in log.getvalue().splitlines() if not re.search("PGP|is deprecated", line))
         progress.cautions = tuple(f"Apprise: {_without_secrets(line, url)[:_REASON_LIMIT]}" for line in remarks)
@@ -120,17 +120,19 @@ def _by_apprise(letter: Letter, progress: Progress) -> str | None:
         progress.exposure = exposure(url, service)
         if progress.exposure:
             progress.tls_options = tls_options(url, service)
-        if message and message.event == "test":
+        progress.ready_at = time.monotonic()
+        if message is None:
+            return None
+        if message.event == "test":
             warnings = "".join(f"Warning: {why}\n" for why in progress.result(None).warnings)
             message = replace(message, text=message.text + warnings)
-        progress.ready_at = time.monotonic()
-        if isinstance(service, NotifyEmail) and message:
+        if isinstance(service, NotifyEmail):
             return _by_mail(message, service, progress)
-        with checked_redirects(progress, url) as moved:
-            if message and not send(url, service, message, progress):
-                reason = moved[0] if moved else log.getvalue().strip().rpartition("\n")[2]
-                return reason or "the service did not accept the message"
-    return None
+        with checked_redirects(url) as redirects:
+            if send(url, service, message, progress):
+                return None
+        reason = redirects[0] if redirects else log.getvalue().strip().rpartition("\n")[2]
+        return reason or "the service did not accept the message"
 
 
 def _misread_recipients(url: str, route: NotifyEmail) -> Iterator[str]:
@@ -165,7 +167,7 @@ def _recipients(route: NotifyEmail) -> list[str]:
 
 
 def _ignored(url: str, route: NotifyEmail) -> Iterator[str]:
-    """Yield a sentence for each kind of option that a mail lacks."""
+    """Yield a warning for each kind of option in the URL that pathfleet's own mail does not support."""
     if route.pgp_mode in ("sign", "encrypt"):
         yield "pathfleet does not use PGP, so this mail is neither encrypted nor signed"
     given = parse_qs(url.partition("?")[2].lower())
@@ -176,17 +178,14 @@ def _ignored(url: str, route: NotifyEmail) -> Iterator[str]:
 
 def _headers(route: NotifyEmail) -> dict[str, str]:
     """Return the headers of the URL that are valid and replace none of ours."""
-    return {
-        name: value
-        for name, value in route.headers.items()
-        if re.fullmatch(r"[!-9;-~]+", name) and not _OWN_HEADERS.fullmatch(name) and value.isprintable()
-    }
+    valid = (name for name, value in route.headers.items() if re.fullmatch(r"[!-9;-~]+", name) and value.isprintable())
+    return {name: route.headers[name] for name in valid if not _OWN_HEADERS.fullmatch(name)}
 
 
 def _addressed(message: Message, route: NotifyEmail) -> EmailMessage:
-    to = [(str(name or ""), str(address)) for name, address in route.targets]
-    name, sender = str(route.from_addr[0] or "pathfleet"), str(route.from_addr[1])
-    mail = _mail(message, formataddr((name, sender)), [formataddr(each) for each in to])
+    """Return the mail for a message, with the sender, the receivers and the headers of a URL."""
+    sender = formataddr((str(route.from_addr[0] or "pathfleet"), str(route.from_addr[1])))
+    mail = _mail(message, sender, [formataddr((str(name or ""), str(address))) for name, address in route.targets])
     for header, addresses in (("Cc", route.cc), ("Reply-To", route.reply_to)):
         if addresses:
             mail[header] = ", ".join(sorted(addresses))
@@ -233,7 +232,8 @@ def _mail_server(route: NotifyEmail) -> Iterator[smtplib.SMTP]:
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     # a plain URL falls back to no TLS at all, so rejecting a certificate would only expose the password
     if not route.verify_certificate or route.secure_mode == "insecure":
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     host = str(route.smtp_host)
     port = int(route.port or 0)
     with _server(host, port, context if route.secure_mode == "ssl" else None) as server:
@@ -248,7 +248,7 @@ def _mail_server(route: NotifyEmail) -> Iterator[smtplib.SMTP]:
         if is_usable:
             yield server
             return
-    with _server(host, port) as server:
+    with _server(host, port) as server:  # after a failed STARTTLS, a plain URL needs a new connection
         yield server
 
 
@@ -276,11 +276,10 @@ def _log_in(server: smtplib.SMTP, user: str, password: str) -> None:
 def _server(host: str, port: int, tls: ssl.SSLContext | None = None) -> Iterator[smtplib.SMTP]:
     """Connect to a mail server. Raises ConnectionError with its name."""
     try:
-        server = (
-            smtplib.SMTP_SSL(host, port, timeout=_SERVER_SECONDS, context=tls)
-            if tls
-            else smtplib.SMTP(host, port, timeout=_SERVER_SECONDS)
-        )
+        if tls:
+            server: smtplib.SMTP = smtplib.SMTP_SSL(host, port, timeout=_SERVER_SECONDS, context=tls)
+        else:
+            server = smtplib.SMTP(host, port, timeout=_SERVER_SECONDS)
     except OSError as error:
         why = error.strerror or str(error) or type(error).__name__
         raise ConnectionError(f"cannot connect to the mail server {host}:{port}: {why}") from error
@@ -294,7 +293,8 @@ def _server(host: str, port: int, tls: ssl.SSLContext | None = None) -> Iterator
 
 def _mail(message: Message, sender: str, receivers: list[str]) -> EmailMessage:
     mail = EmailMessage(policy.default.clone(refold_source="none", cte_type="7bit"))
-    mail["From"], mail["To"] = sender, ", ".join(receivers)
+    mail["From"] = sender
+    mail["To"] = ", ".join(receivers)
     subject = " ".join(message.title.split())
     if "=?" in subject:  # an assignment would decode it, even to line breaks
         mail.set_raw("Subject", Header(subject, "utf-8", header_name="Subject").encode())

@@ -12,7 +12,8 @@ class Progress:
     """What one try has done so far. Most attributes are those of its `Result`."""
 
     def __init__(self, message: Message | None) -> None:
-        self._id, self._earlier = (message.id, frozenset(message.reached)) if message else ("", frozenset())
+        self._id = message.id if message else ""
+        self._earlier = frozenset(message.reached if message else ())
         self.reached = {*self._earlier}
         #: When the process was ready to contact the service, by the monotonic clock.
         self.ready_at: float | None = None

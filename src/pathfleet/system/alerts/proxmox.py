@@ -113,7 +113,9 @@ def _body(text: str) -> str:
 
 def _results(output: str, see_log: str) -> tuple[list[str], list[str]]:
     """Return the targets that accepted the message, and the errors of the others."""
-    targets, errors, is_lost = list[str](), list[str](), False
+    targets = []
+    errors = []
+    is_lost = False  # `sendmail` has failed, so the next success in the log is false
     for line in output.split("\n"):
         is_lost = is_lost or bool(_NOT_QUEUED.match(line))
         if result := _RESULT.match(line):

@@ -72,31 +72,20 @@ def _find_viewers(service: NotifyEmby) -> bool:
 
 
 @contextmanager
-def checked_redirects(progress: Progress, url: str = "") -> Iterator[list[str]]:
+def checked_redirects(url: str) -> Iterator[list[str]]:
     """Make a request fail if a redirect drops the message, and yield the list that gets the reasons.
 
     Except after 307 and 308, requests follows a redirect without the body, and Apprise takes any page for success.
     A page to sign in looks like the result of a service that has the message, so only the route's `url` can tell.
     """
-    del progress
-    is_success = parse_qs(url.partition("?")[2].lower()).get("accept-redirect") == ["yes"]
-    rebuild, reasons = requests.Session.rebuild_method, list[str]()
+    accepts_redirects = parse_qs(url.partition("?")[2].lower()).get("accept-redirect") == ["yes"]
+    rebuild = requests.Session.rebuild_method
+    reasons: list[str] = []
 
     def check(session: requests.Session, following: requests.PreparedRequest, response: requests.Response) -> None:
-        code, asked = response.status_code, response.request
-        old, new = urlsplit(asked.url or ""), urlsplit(following.url or "")
-        drops_body = asked.body and code not in (307, 308)
-        drops_query = not asked.body and not parse_qs(old.query).keys() <= parse_qs(new.query).keys()
-        if drops_body or drops_query:
-            if code == 301 or (old.scheme != new.scheme and old.path == new.path):
-                reasons.append(f"the server redirects ({code}), which drops the message; use its new address, or TLS")
-                raise requests.RequestException(reasons[-1])
-            if not is_success:
-                reasons.append(
-                    f"the server redirects ({code}), perhaps to a page to sign in; if the message has arrived, add"
-                    " accept-redirect=yes to the URL"
-                )
-                raise requests.RequestException(reasons[-1])
+        if reason := _fault_of_redirect(response, following, accepts_redirects=accepts_redirects):
+            reasons.append(reason)
+            raise requests.RequestException(reason)
         rebuild(session, following, response)
 
     setattr(requests.Session, "rebuild_method", check)  # noqa: B010 - Apprise takes no session
@@ -106,7 +95,25 @@ def checked_redirects(progress: Progress, url: str = "") -> Iterator[list[str]]:
         setattr(requests.Session, "rebuild_method", rebuild)  # noqa: B010
 
 
+def _fault_of_redirect(
+    response: requests.Response, following: requests.PreparedRequest, *, accepts_redirects: bool
+) -> str | None:
+    """Return why a redirect counts as a refusal, None if it keeps the message or the route accepts it."""
+    code = response.status_code
+    old = urlsplit(response.request.url or "")
+    new = urlsplit(following.url or "")
+    keeps_query = parse_qs(old.query).keys() <= parse_qs(new.query).keys()
+    keeps_message = code in (307, 308) if response.request.body else keeps_query
+    if keeps_message:
+        return None
+    if code == 301 or (old.scheme != new.scheme and old.path == new.path):
+        return f"the server redirects ({code}), which drops the message; use its new address, or TLS"
+    advice = "if the message has arrived, add accept-redirect=yes to the URL"
+    return None if accepts_redirects else f"the server redirects ({code}), perhaps to a page to sign in; {advice}"
+
+
 def _to_webhook(url: str, message: Message, progress: Progress) -> bool:
+    """Send a message to a webhook, with the fields that programs read. Return whether it was accepted."""
     service = _service(url, {f":{name}": getattr(message, name) for name in ("id", "event", "severity")})
     alerts = msgspec.json.encode(message.alerts).decode()
     more = {
@@ -146,9 +153,11 @@ def _events(message: Message) -> list[Message]:
     paragraphs = message.text.split("\n\n")
     outline = message.outline or Outline()
     link = [last for last in paragraphs[-1:] if last.startswith(("http://", "https://"))]
-    own = {key: paragraph for key, place in outline.places.items() for paragraph in paragraphs[place : place + 1]}
-    if outline.summary and message.key in own:  # it describes the first alert
-        own[message.key] = "\n\n".join((*paragraphs[: outline.summary], own[message.key]))
+    text_by_key = {
+        key: paragraph for key, place in outline.places.items() for paragraph in paragraphs[place : place + 1]
+    }
+    if outline.summary and message.key in text_by_key:  # it describes the first alert
+        text_by_key[message.key] = "\n\n".join((*paragraphs[: outline.summary], text_by_key[message.key]))
     subjects = {item.key: item.title for item in message.alerts} | outline.subjects
     return [
         replace(
@@ -156,7 +165,7 @@ def _events(message: Message) -> list[Message]:
             key=item.key,
             severity=item.severity,
             title=f"{cluster}{'resolved' if message.event == 'end' else item.severity}: {subjects[item.key]}",
-            text="\n\n".join((own.get(item.key, f"{item.title}."), *link)),
+            text="\n\n".join((text_by_key.get(item.key, f"{item.title}."), *link)),
             outline=Outline(checks=outline.checks if item.kind == "io-failed" else ()),
         )
         for item in message.alerts
@@ -164,6 +173,7 @@ def _events(message: Message) -> list[Message]:
 
 
 def _to_incident(url: str, parameter: str, progress: Progress, event: Message) -> bool:
+    """Open, update or close the incident that `parameter` names. Return whether the service accepted that."""
     # with `map`, Apprise sends no test message to Opsgenie, and still reports success
     service = _service(url, {parameter: event.key, "action": "new" if parameter == "alias" else "map"})
     if event.event == "end" and isinstance(service, NotifyOpsgenie | NotifyJira):
@@ -226,13 +236,14 @@ def _fitted(service: NotifyBase, message: Message) -> Message:
     return replace(message, title=title, text=text)
 
 
-def _track(service: NotifyBase, progress: Progress, incident: str) -> None:
-    """Extend Apprise's own list of the targets and pieces that are done, which lasts only for one call.
+def _skip_reached_receivers(service: NotifyBase, progress: Progress, incident: str) -> None:
+    """Make a service note its receivers and pieces in `progress`, and skip those of an earlier try.
 
-    Apprise lists neither the chats of a Telegram URL with `template=`, nor a task of Vikunja or Taskade whose details
-    were refused. Each try repeats these.
+    Apprise's own list lasts only for one call. It has neither the chats of a Telegram URL with `template=`, nor a task
+    of Vikunja or Taskade whose details were refused. Each try repeats these.
     """
-    is_delivered, mark_delivered = service.is_delivered, service.mark_delivered
+    is_delivered = service.is_delivered
+    mark_delivered = service.mark_delivered
     piece = ""
 
     def send_once(send_piece: Callable[..., bool], /, *args: object, **given: object) -> bool:
@@ -264,6 +275,6 @@ def _track(service: NotifyBase, progress: Progress, incident: str) -> None:
 def _notify(service: NotifyBase, message: Message, kind: NotifyType, progress: Progress, incident: str = "") -> bool:
     """Send through `Apprise`, which converts plain text for services that expect HTML or Markdown."""
     service.optional = False  # Apprise would report a refusal as a success
-    _track(service, progress, incident)
+    _skip_reached_receivers(service, progress, incident)
     sender = Apprise(service, asset=AppriseAsset(async_mode=False))
     return bool(sender.notify(message.text, message.title, kind, body_format=NotifyFormat.TEXT))
