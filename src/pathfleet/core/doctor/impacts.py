@@ -27,31 +27,43 @@ def impacts(
     """Return the impact of the worst problems on all LUNs or on one. `total` is the harm of all problems."""
     harmful = [*filter(needs_impact, problems)][:_MOST_PROBLEMS]
     is_alone = len(harmful) == 1 and all(line.severity != "info" for line in total)
-    outages = {problem.id: _cells_without_path(problem, wwid) for problem in harmful}
-    lost = {problem_id: luns_by_node(cells) for problem_id, cells in outages.items()}
-    order = {problem.id: last_path_first(is_cause=bool(problem.cause), start=problem.since) for problem in harmful}
+    outages = [_Loss(problem, wwid) for problem in harmful]
     result = []
-    for problem in harmful:
-        own = problem.id
-        partners = [
-            other for other in harmful if other.cause and other.id != own and overlap(lost[own], lost[other.id])
-        ]
+    for outage in outages:
+        problem = outage.problem
+        partners = [other for other in outages if other.is_partner_of(outage)]
         # of two that began together, the id decides which states the outage
-        later = [other.id for other in partners if (order[other.id], other.id) < (order[own], own)]
-        stated = luns_by_node(cells for other in later for cells in outages[other])
-        follows_partner = any(other.since is not None and order[own] < order[other.id] for other in partners)
-        has_own_outage = any(not luns.issubset(stated.get(node, ())) for node, luns in lost[own].items())
-        rest = _without_outages(problem, stated) if later else None
+        later = [other for other in partners if (other.order, other.problem.id) < (outage.order, problem.id)]
+        stated = luns_by_node(cells for other in later for cells in other.cells)
         impact = ProblemImpact(
-            own,
+            problem.id,
             tuple(total) if is_alone else harm([problem], examined, wwid, with_planned=False),
-            together_with=tuple(sorted(other.id for other in partners)),
-            took_last_path=follows_partner and has_own_outage,
-            harm_once=harm([rest], examined, wwid, with_planned=False) if rest else None,
+            together_with=tuple(sorted(other.problem.id for other in partners)),
+            took_last_path=outage.took_last_path(partners, stated),
+            harm_once=harm([_without_outages(problem, stated)], examined, wwid, with_planned=False) if later else None,
         )
-        is_timed = sum(len(cells.nodes) * len(cells.luns) for cells in outages[own]) <= _MOST_TIMED_CELLS
-        result.append(_with_queue(impact, _holds(lost[own], examined) if is_timed else set(), examined.now))
+        is_timed = sum(len(cells.nodes) * len(cells.luns) for cells in outage.cells) <= _MOST_TIMED_CELLS
+        result.append(_with_queue(impact, _holds(outage.luns, examined) if is_timed else set(), examined.now))
     return tuple(sorted(result, key=lambda impact: impact.problem))
+
+
+class _Loss:
+    """The cells that a problem leaves without a path, of all LUNs or of one."""
+
+    def __init__(self, problem: Problem, wwid: str | None) -> None:
+        self.problem = problem
+        self.cells = _cells_without_path(problem, wwid)
+        self.luns = luns_by_node(self.cells)
+        self.order = last_path_first(is_cause=bool(problem.cause), start=problem.since)
+
+    def is_partner_of(self, other: _Loss) -> bool:
+        """Return whether this is a cause that takes paths of the same LUNs as another problem."""
+        return bool(self.problem.cause) and self.problem.id != other.problem.id and overlap(other.luns, self.luns)
+
+    def took_last_path(self, partners: Sequence[_Loss], stated: LunsByNode) -> bool:
+        """Return whether it began after a partner, and has LUNs whose outage no later partner has `stated`."""
+        follows_partner = any(other.problem.since is not None and self.order < other.order for other in partners)
+        return follows_partner and any(not luns.issubset(stated.get(node, ())) for node, luns in self.luns.items())
 
 
 def last_path_first(*, is_cause: bool, start: int | None) -> tuple[bool, int]:
@@ -106,14 +118,15 @@ def _holds(lost: LunsByNode, examined: Examined) -> set[Hold | None]:
 
 def _with_queue(impact: ProblemImpact, holds: set[Hold | None], now: int) -> ProblemImpact:
     fails_now = Hold(0)
-    deadlines = [now + hold.seconds for hold in holds if hold and hold.seconds]
+    waits = [*filter(None, holds)]
+    deadlines = [now + hold.seconds for hold in waits if hold.seconds]
     # A map has no countdown until multipathd fails its last path, which can be long after its connections are lost.
-    known = {hold for hold in holds if hold and (hold.seconds or hold.indefinitely or hold == fails_now)}
+    known = {fails_now, *(hold for hold in waits if hold.seconds or hold.indefinitely)}
     return replace(
         impact,
         io_fails=fails_now in holds,
         queued_until=min(deadlines, default=None),
         queued_indefinitely=holds == {Hold(indefinitely=True)},
-        deadline_unknown=holds != known,
+        deadline_unknown=not holds <= known,
         queued=bool(holds) and holds.isdisjoint((None, fails_now)),
     )

@@ -89,8 +89,10 @@ def _have_left_unused(examined: Examined, node: str, luns: Collection[str]) -> b
     column, expected = examined.columns.get(node), examined.expectations
     if column is None or column.doubt or column.proxmox_reports:
         return False
-    if any(w in column.maps or w not in column.had or (w in expected and expected[w].on(node)) for w in luns):
-        return False
+    for wwid in luns:
+        is_expected = wwid in expected and expected[wwid].on(node)
+        if is_expected or wwid in column.maps or wwid not in column.had:
+            return False
     storages = examined.storages.storages
     bases = (base_lun(storages, storage.base) for storage in storages.values() if not storage.disabled)
     if any(base and base.wwid in luns for base in bases):

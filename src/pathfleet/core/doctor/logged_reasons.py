@@ -136,26 +136,12 @@ def if_refused(match: Match, examined: Examined) -> Match:
 
 def with_path_reasons(match: Match, rule: Rule, examined: Examined) -> Match:
     """Return failed paths that no cause explains with their reasons, for captures that do not name all ports."""
-    events = {node: _events(node, examined, QUIET_SECONDS) for node in match.nodes}
-    of_sessions = {node: list(_session_reasons(node, examined)) for node in match.nodes}
-    answers = defaultdict[tuple[str, str], list[Event]](list)
-    for node in match.nodes:
-        for event in events[node]:
-            for wwid in event.luns:
-                answers[node, wwid].append(event)
-    logged: dict[_Logged, None] = {}
-    is_explained = True
-    for node, wwid in match.places():
-        answer = reasons.lun_reason(answers[node, wwid])
-        own = [reason for reason in of_sessions[node] if _may_carry(reason, node, wwid, examined)]
-        if answer and (not own or reasons.recent([answer], _as_of(node, examined))):
-            own = [answer]
-        logged |= dict.fromkeys((node, reason) for reason in own)
-        is_explained = is_explained and bool(own)
+    by_place = _reasons_by_place(match, examined)
+    logged = dict.fromkeys((node, reason) for (node, _), own in by_place.items() for reason in own)
     if not logged:
         return match
-    usual = match.wording.steps or (step(rule.without_agent),)
-    if not is_explained:
+    if not all(by_place.values()):
+        usual = match.wording.steps or (step(rule.without_agent),)
         return _with_reasons(match, list(logged), examined, rest=usual, has_session=True)
     luns = [examined.label(wwid) for wwid in {cell.wwid for cell in match.broken}]
     match = match.with_wording(title=rule.titled(luns, match.nodes) + _shared_clause(logged))
@@ -164,6 +150,24 @@ def with_path_reasons(match: Match, rule: Rule, examined: Examined) -> Match:
         return match
     doubt = step("The capture does not tie sessions to disks. `iscsiadm -m session -P 3` or `nvme list-subsys` does.")
     return match.with_wording(steps=(*match.wording.steps, doubt))
+
+
+def _reasons_by_place(match: Match, examined: Examined) -> dict[tuple[str, str], list[Event]]:
+    """Return by node and LUN why its paths fail. A recent answer of the array goes before the faults of sessions."""
+    of_sessions = {node: list(_session_reasons(node, examined)) for node in match.nodes}
+    answers = defaultdict[tuple[str, str], list[Event]](list)
+    for node in match.nodes:
+        for event in _events(node, examined, QUIET_SECONDS):
+            for wwid in event.luns:
+                answers[node, wwid].append(event)
+    by_place = {}
+    for node, wwid in match.places():
+        answer = reasons.lun_reason(answers[node, wwid])
+        own = [reason for reason in of_sessions[node] if _may_carry(reason, node, wwid, examined)]
+        if answer and (not own or reasons.recent([answer], _as_of(node, examined))):
+            own = [answer]
+        by_place[node, wwid] = own
+    return by_place
 
 
 def _session_reasons(node: str, examined: Examined) -> Iterator[Event]:

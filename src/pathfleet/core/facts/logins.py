@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cache
 from ipaddress import ip_address, ip_network
+from itertools import chain
 from typing import Final
 
 from msgspec import Struct
@@ -67,20 +68,33 @@ def _unopened(boot: BootFacts, network_of: Callable[[str], str | None]) -> Itera
     sessions = _iscsi_sessions(boot)
     if not all(session.address for session in sessions):
         return
-    portals, targets = {*map(_portal, sessions)}, {session.target for session in sessions}
-    reached = defaultdict[str, set[str | None]](set)
+    portals = {*map(_portal, sessions)}
+    networks_by_iface = defaultdict[str, set[str | None]](set)
     for session in sessions:
-        reached[session.iface].add(network_of(session.address))
+        networks_by_iface[session.iface].add(network_of(session.address))
+    records = _records_by_portal(boot, {session.target for session in sessions}, network_of)
+    idle_portals = records.keys() - portals
+    for portal in idle_portals:  # of its records, take those whose iface most likely reaches it
+        near = [record for record in records[portal] if network_of(record.address) in networks_by_iface[record.iface]]
+        on_idle_iface = [record for record in records[portal] if not networks_by_iface[record.iface]]
+        yield from near or on_idle_iface or records[portal]
+    are_ifaces_known = not networks_by_iface[""]
+    if are_ifaces_known and not idle_portals:
+        for record in chain(*records.values()):
+            if record.iface != "default" and not networks_by_iface[record.iface]:
+                yield record
+
+
+def _records_by_portal(
+    boot: BootFacts, open_targets: set[str], network_of: Callable[[str], str | None]
+) -> dict[tuple[str | None, ...], list[Session]]:
+    """Return the automatic records that should have a session, in the networks of the node."""
     records = defaultdict[tuple[str | None, ...], list[Session]](list)
     for login in _automatic(boot):
-        if network_of(login.to.address) and not (login.leading and login.to.target in targets):
+        has_its_only_session = login.leading and login.to.target in open_targets
+        if network_of(login.to.address) and not has_its_only_session:
             records[_portal(login.to)].append(login.to)
-    if records.keys() <= portals and not reached[""]:
-        bound = (record for of_portal in records.values() for record in of_portal if record.iface != "default")
-        yield from (record for record in bound if not reached[record.iface])
-    for of_portal in (records[portal] for portal in records.keys() - portals):
-        near = [record for record in of_portal if network_of(record.address) in reached[record.iface]]
-        yield from near or [record for record in of_portal if not reached[record.iface]] or of_portal
+    return records
 
 
 def _iscsi_sessions(boot: BootFacts) -> list[Session]:

@@ -238,12 +238,16 @@ def sharing(facts: NodeFacts, pool: dict[Any, Any]) -> NodeFacts:
         wwid, name, device, flags = shared((each.wwid, each.name, each.device, each.flags))
         return replace(each, wwid=wwid, name=name, device=device, flags=flags, slaves=shared(each.slaves))
 
-    luns = tuple(replace(each, wwids=shared(each.wwids)) for each in facts.boot.luns) if facts.boot else ()
+    def shared_boot(boot: BootFacts) -> BootFacts:
+        luns = tuple(replace(group, wwids=shared(group.wwids)) for group in boot.luns)
+        return replace(boot, luns=luns, logins=shared(boot.logins))
+
+    disks = facts.disks and tuple(Disk(*shared(astuple(disk))) for disk in facts.disks)
     return replace(
         facts,
-        boot=facts.boot and replace(facts.boot, luns=luns, logins=shared(facts.boot.logins)),
+        boot=facts.boot and shared_boot(facts.boot),
         maps=facts.maps and tuple(map(map_, facts.maps)),
-        disks=facts.disks and tuple(Disk(*shared(astuple(each))) for each in facts.disks),
+        disks=disks,
         files=shared(facts.files),
         wwids=facts.wwids and shared(facts.wwids),
         effective=pool.setdefault(facts.effective, facts.effective),

@@ -55,7 +55,9 @@ _USUAL_MTU: Final = 1500
 
 def since(events: Iterable[Event], start: float | None) -> list[Event]:
     """Return the events that are not known to have stopped before a time."""
-    return [event for event in events if start is None or event.last is None or event.last >= start]
+    if start is None:
+        return [*events]
+    return [event for event in events if event.last is None or event.last >= start]
 
 
 def has_set_offline(event: Event) -> bool:
@@ -148,16 +150,19 @@ def _quick_returns(drops: Event, events: Iterable[Event]) -> int:
     timeouts = [event for event in meanwhile if event.kind == "session-failed" and not event.code]
     if any(not event.is_over for event in timeouts):
         return 0
-    logins = [event for event in meanwhile if event.kind == "logged-in"]
     long_losses = sum(event.count for event in timeouts)
     if drops.kind == "ping-timeout":  # only a session that has logged in sends pings
         return drops.count - long_losses
     # a target also closes the connection after each login that it rejects
-    returns = sum(event.count for event in logins)
-    returns -= sum(event.count for event in meanwhile if event.kind == "ping-timeout")
-    if any((event.first or 0) < (drops.first or 0) for event in logins):
-        returns -= 1
-    return min(drops.count, returns) - long_losses
+    return min(drops.count, _logins_after(drops, meanwhile)) - long_losses
+
+
+def _logins_after(drops: Event, events: Sequence[Event]) -> int:
+    """Count the logins of a session that followed these drops, and not a timeout of a ping."""
+    logins = [event for event in events if event.kind == "logged-in"]
+    after_pings = sum(event.count for event in events if event.kind == "ping-timeout")
+    has_earlier_login = any((event.first or 0) < (drops.first or 0) for event in logins)
+    return sum(event.count for event in logins) - after_pings - has_earlier_login
 
 
 def _is_of_session(event: Event, drops: Event) -> bool:

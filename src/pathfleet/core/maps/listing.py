@@ -172,12 +172,14 @@ def worst_first(rows: Iterable[MapRow]) -> list[MapRow]:
 
 
 def _map_row(verdict: Verdict, facts: Facts) -> MapRow:
-    map_, found = verdict.map, flags(verdict, facts)
+    map_ = verdict.map
+    map_flags = flags(verdict, facts)
+    expected_paths = facts.baseline[map_.uuid] if Flag.BELOW_EXPECTED in map_flags else None
     return MapRow(
         map_.uuid,
         map_.alias,
-        corrected(verdict.health, found, brief=map_.uuid in facts.brief),
-        found,
+        corrected(verdict.health, map_flags, brief=map_.uuid in facts.brief),
+        map_flags,
         verdict.active,
         verdict.total,
         verdict.standby,
@@ -188,7 +190,7 @@ def _map_row(verdict: Verdict, facts: Facts) -> MapRow:
         map_.vendor,
         map_.product,
         [_group_row(group, facts) for group in map_.path_groups],
-        facts.baseline[map_.uuid] if Flag.BELOW_EXPECTED in found else None,
+        expected_paths,
         _nvme_row(map_, facts) if isinstance(map_, Namespace) else None,
         hold=hold(verdict, facts),
     )

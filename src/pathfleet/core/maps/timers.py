@@ -78,22 +78,29 @@ def stall(map_: Map, paths: Sequence[Timers], polling_interval: int | None) -> S
     """Return the stalls of a LUN from the timers of its usable paths."""
     if not paths:
         return Stall(has_spare=False)
-    first = longest([*map(pause, paths)])
-    shown = {name: max(each.get(name, 0) for each in paths) for path in paths for name in path}
-    words = {name: "off" if seconds == math.inf else f"{seconds:.0f}" for name, seconds in shown.items()}
+    failover = longest([*map(pause, paths)])
+    highest = {name: max(timers.get(name, 0) for timers in paths) for path in paths for name in path}
+    settings = {name: "off" if seconds == math.inf else f"{seconds:.0f}" for name, seconds in highest.items()}
+    until_hold = failover
     if isinstance(map_, Namespace):
-        delay = map_.delayed_removal_secs
-        holds = [_held_by_controller(each, delay) for each in paths]
-        held = None if None in holds else max(each or 0 for each in holds)
-        words |= {"delayed_removal_secs": str(delay)} if delay else {}
+        held, hold_settings = _held_by_namespace(map_, paths)
+        if all("dev_loss_tmo" in timers for timers in paths):
+            until_hold = 0  # a controller on Fibre Channel waits for no keep-alive once the fabric reports the loss
     else:
-        held, settings = _held_by_map(map_, polling_interval)
-        words |= settings
-    # a controller on Fibre Channel waits for no keep-alive once the fabric has reported the loss
-    start = 0 if isinstance(map_, Namespace) and all("dev_loss_tmo" in each for each in paths) else first
-    total = None if start is None or held is None or held == math.inf else round(start + held)
-    limit = _UNREPORTED if "dev_loss_tmo" in shown else None
-    return Stall(first if paths[1:] else None, total, held == math.inf, len(paths) > 1, words, limit)
+        held, hold_settings = _held_by_map(map_, polling_interval)
+    queues = held == math.inf
+    has_spare = len(paths) > 1
+    total = None if until_hold is None or held is None or queues else round(until_hold + held)
+    limit = _UNREPORTED if "dev_loss_tmo" in highest else None
+    return Stall(failover if has_spare else None, total, queues, has_spare, settings | hold_settings, limit)
+
+
+def _held_by_namespace(namespace: Namespace, paths: Sequence[Timers]) -> tuple[float | None, dict[str, str]]:
+    """Return for how long the last controller of a namespace holds I/O, and the namespace's own setting."""
+    delay = namespace.delayed_removal_secs
+    holds = [_held_by_controller(timers, delay) for timers in paths]
+    held = None if None in holds else max(seconds or 0 for seconds in holds)
+    return held, {"delayed_removal_secs": str(delay)} if delay else {}
 
 
 def _held_by_controller(timers: Timers, delayed_removal: int) -> float | None:

@@ -101,22 +101,27 @@ def content(
     if not details:
         return None
     envelope = len('{"cut":99999,"maps":{},"report":"","time":123456789012}') + len(report)
-    if (size := len(msgspec.json.encode(details))) - 1 > limit - envelope:
+    return {**_within(details, verdicts, limit - envelope), "report": report}
+
+
+def _within(details: dict[str, MapDetail], verdicts: Iterable[Verdict], room: int) -> Content:
+    """Return as much of these details as fits into `room` bytes. The worst maps come first in them."""
+    if (size := len(msgspec.json.encode(details))) - 1 > room:
         waits = {wwid: detail for wwid, detail in details.items() if detail.until or detail.endless}
         details |= {wwid: replace(detail, until=0, endless=False) for wwid, detail in waits.items()}
         size = len(msgspec.json.encode(details))
-    if size - 1 <= limit - envelope:
-        return {"maps": dict(sorted(details.items())), "report": report}
+    if size - 1 <= room:
+        return {"maps": dict(sorted(details.items()))}
     if any(detail.flags for detail in details.values()):
-        short = _lettered(details, {verdict.map.uuid for verdict in verdicts} - {""})
-        room = limit - envelope - len(msgspec.json.encode(short)) - len(',"lossless":true')
-        if room >= 0:
-            kept = _fitted(details, room)
+        letters = _lettered(details, {verdict.map.uuid for verdict in verdicts} - {""})
+        room_left = room - len(msgspec.json.encode(letters)) - len(',"lossless":true')
+        if room_left >= 0:
+            kept = _fitted(details, room_left)
             if not any(details[wwid].name for wwid in details.keys() - kept.keys()):
-                short = {**short, "lossless": True}
-            return {"maps": kept, "cut": len(details) - len(kept), **short, "report": report}
-    kept = _fitted(details, limit - envelope)
-    return {"maps": kept, "cut": len(details) - len(kept), "report": report}
+                letters = {**letters, "lossless": True}
+            return {"maps": kept, "cut": len(details) - len(kept), **letters}
+    kept = _fitted(details, room)
+    return {"maps": kept, "cut": len(details) - len(kept)}
 
 
 def _lettered(details: Mapping[str, MapDetail], wwids: Iterable[str]) -> Content:

@@ -157,38 +157,46 @@ def values_in(text: str) -> Iterator[tuple[str, list[str]]]:
         yield value, split(luns)
 
 
-def encode(found: Examination, limit: int = wire.VALUE_LIMIT) -> bytes:
+def encode(examination: Examination, limit: int = wire.VALUE_LIMIT) -> bytes:
     """Return the value. Where room is short, a large prediction goes first, then the largest trait, then matches."""
-    while len(value := msgspec.json.encode(found, order="sorted")) >= limit:
-        kept = len(found.matches) * 9 // 10
-        if found.boot and found.boot.outcomes and len(msgspec.json.encode(found.boot)) > limit // 4:
-            few = {each.code: each for each in reversed(found.boot.faults)}
-            boot = replace(found.boot, outcomes=(), faults=(*few.values(),), doubt="the node has too many LUNs")
-            found = replace(found, boot=boot)
-        elif len(msgspec.json.encode(found.group_backups)) > limit // 4:  # active volumes show most of these LUNs
-            found = replace(found, group_backups={})
-        elif len(found.traits.get(EMPTY, "")) > limit // 8:  # its paths still count as rejecting
-            found = replace(found, traits={name: text for name, text in found.traits.items() if name != EMPTY})
-        elif len(rejecting := found.traits.get(REJECTING, "")) > limit // 4 and "|" in rejecting:
-            # `impact` would trust these paths without the trait, so it only loses the ports
-            luns = {lun for _, at_port in values_in(rejecting) for lun in at_port}
-            found = replace(found, traits=found.traits | {REJECTING: f"{''.join(sorted(luns))}="})
-        elif sum(map(len, found.traits.values())) > limit // 2:
-            largest = max(found.traits, key=lambda name: (name != REJECTING, len(found.traits[name])))
-            why = f"the {largest} of LUNs, compared with other nodes", "the node has too many LUNs"
-            traits = {name: text for name, text in found.traits.items() if name != largest}
-            if largest == DEFINED_GUESTS:  # without the trait, the node would have no such guests
-                traits[largest] = ANY_LUN
-            kinds = *(gap.kind for gap in found.gaps()), Unread.OTHER
-            found = replace(found, traits=traits, unexamined=(*found.unexamined, why), kinds=kinds)
-        elif kept:
-            found = replace(found, matches=found.matches[:kept], cut=found.cut + len(found.matches) - kept)
+    while len(value := msgspec.json.encode(examination, order="sorted")) >= limit:
+        matches, cut = examination.matches, examination.cut
+        if smaller := _without_bulk(examination, limit):
+            examination = smaller
+        elif kept := len(matches) * 9 // 10:
+            examination = replace(examination, matches=matches[:kept], cut=cut + len(matches) - kept)
         else:
             why = "most facts", "they exceed the size limit of a value"
-            first = [replace(each, luns=each.luns[: limit // 4 // _MARK * _MARK]) for each in found.matches]
-            least = Examination(VERSION, tuple(first), (why,), cut=found.cut, kinds=(Unread.OTHER,))
+            first = [replace(match, luns=match.luns[: limit // 4 // _MARK * _MARK]) for match in matches]
+            least = Examination(VERSION, tuple(first), (why,), cut=cut, kinds=(Unread.OTHER,))
             return msgspec.json.encode(least, order="sorted")
     return value
+
+
+def _without_bulk(examination: Examination, limit: int) -> Examination | None:
+    """Return an examination with less of the first fact that exceeds its share of `limit`, None if none does."""
+    boot, traits = examination.boot, examination.traits
+    if boot and boot.outcomes and len(msgspec.json.encode(boot)) > limit // 4:
+        few = {fault.code: fault for fault in reversed(boot.faults)}
+        boot = replace(boot, outcomes=(), faults=(*few.values(),), doubt="the node has too many LUNs")
+        return replace(examination, boot=boot)
+    if len(msgspec.json.encode(examination.group_backups)) > limit // 4:  # active volumes show most of these LUNs
+        return replace(examination, group_backups={})
+    if len(traits.get(EMPTY, "")) > limit // 8:  # its paths still count as rejecting
+        return replace(examination, traits={name: text for name, text in traits.items() if name != EMPTY})
+    if len(rejecting := traits.get(REJECTING, "")) > limit // 4 and "|" in rejecting:
+        # `impact` would trust these paths without the trait, so it only loses the ports
+        luns = {lun for _, at_port in values_in(rejecting) for lun in at_port}
+        return replace(examination, traits=traits | {REJECTING: f"{''.join(sorted(luns))}="})
+    if sum(map(len, traits.values())) <= limit // 2:
+        return None
+    largest = max(traits, key=lambda name: (name != REJECTING, len(traits[name])))
+    why = f"the {largest} of LUNs, compared with other nodes", "the node has too many LUNs"
+    others = {name: text for name, text in traits.items() if name != largest}
+    if largest == DEFINED_GUESTS:  # without the trait, the node would have no such guests
+        others[largest] = ANY_LUN
+    kinds = *(gap.kind for gap in examination.gaps()), Unread.OTHER
+    return replace(examination, traits=others, unexamined=(*examination.unexamined, why), kinds=kinds)
 
 
 _decoder = msgspec.json.Decoder(Examination)

@@ -71,8 +71,10 @@ def _failed_before_daemon(wwid: str, column: Column) -> bool:
     take a user that this ends for one that has left.
     """
     report = column.published.users
-    if not column.misses_users or report is None or not report.by_open_devices or report.cut or report.unseen:
+    if not column.misses_users or report is None:
         return False
+    if report.cut or report.unseen or not report.by_open_devices:
+        return False  # the report can lack a user
     return wwid in column.had and column.had[wwid].state == Health.FAILED
 
 

@@ -92,8 +92,9 @@ def followed(
 
 def tried_portals(sessions: Sequence[Had], fate: Callable[[Session], Fate]) -> set[str]:
     """Return the portals at which the node has tried all these sessions since its boot."""
-    untried = (had for had in sessions if had.awaited and (had.faults or not fate(had.session).returns))
-    return {had.session.portal for had in sessions} - {had.session.portal for had in untried}
+    awaited = (had for had in sessions if had.awaited)
+    untried = {had.session.portal for had in awaited if had.faults or not fate(had.session).returns}
+    return {had.session.portal for had in sessions} - untried
 
 
 def _unbound(session: Session) -> Session:
@@ -106,30 +107,38 @@ def _distinct(faults: Iterable[Fault]) -> list[Fault]:
     return [*{fault.session if fault.kind == "sessions" else fault: fault for fault in faults}.values()]
 
 
+def _lacking(left_out: Iterable[Had], marks: Callable[[Iterable[str]], str]) -> tuple[Lacking, ...]:
+    """Return the LUNs of these sessions, grouped by the portals that they lack."""
+    portals_by_lun = defaultdict[str, list[tuple[str, int]]](list)
+    for had in left_out:
+        for wwid in had.luns:
+            portals_by_lun[wwid].append((had.session.portal, had.session.rank))
+    luns_by_portals = defaultdict[tuple[tuple[str, int], ...], list[str]](list)
+    for wwid, portals in portals_by_lun.items():
+        luns_by_portals[tuple(sorted(portals))].append(wwid)
+    return tuple(Lacking(marks(luns), portals) for portals, luns in sorted(luns_by_portals.items()))
+
+
 def not_logged_in(
     sessions: Iterable[Had], fate: Callable[[Session], Fate], marks: Callable[[Iterable[str]], str]
 ) -> NotLoggedIn | None:
     """Return what a node publishes of its sessions, None if it is not known to have left out any."""
-    left = [each for each in sessions if each.faults]
-    if not left:
+    left_out = [had for had in sessions if had.faults]
+    if not left_out:
         return None
-    portals = defaultdict[str, list[tuple[str, int]]](list)
-    for each in left:
-        for wwid in each.luns:
-            portals[wwid].append((each.session.portal, each.session.rank))
-    alike = defaultdict[tuple[tuple[str, int], ...], list[str]](list)
-    for wwid, of in portals.items():
-        alike[tuple(sorted(of))].append(wwid)
-    fates = ((each, fate(each.session)) for each in left)
-    still = [fault for each, now in fates if not now.returns for fault in now.faults or each.faults]
-    faults = _distinct(still or (fault for each in left for fault in each.faults))
-    records = tuple(had.session for had in left if had.session.transport == ISCSI)
+    unrepaired: list[Fault] = []
+    for had in left_out:
+        next_boot = fate(had.session)
+        if not next_boot.returns:
+            unrepaired += next_boot.faults or had.faults
+    faults = _distinct(unrepaired or (fault for had in left_out for fault in had.faults))
+    records = tuple(had.session for had in left_out if had.session.transport == ISCSI)
     return NotLoggedIn(
-        tuple(Lacking(marks(alike[each]), each) for each in sorted(alike)),
+        _lacking(left_out, marks),
         tuple(faults[:_MOST_FAULTS]),
-        iscsi=any(each.session.transport == ISCSI for each in left),
-        nvme=any(each.session.transport != ISCSI for each in left),
+        iscsi=bool(records),
+        nvme=len(records) < len(left_out),
         more=len(faults[_MOST_FAULTS:]),
-        changed=not still,
+        changed=not unrepaired,
         records=records if len(records) <= _MOST_RECORDS else (),
     )

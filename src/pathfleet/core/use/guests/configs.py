@@ -143,8 +143,13 @@ def _sources(section: str, key: str, value: str) -> Iterator[str]:
         yield from filter(None, re.split(r"[\s,;]+", value))
     elif _DISK.fullmatch(key):
         parts = [part.strip().partition("=") for part in value.split(",") if part.strip()]
-        named = [rest if equals else first for first, equals, rest in parts if not equals or first in _SOURCE_KEYS]
-        yield from named or [""]
+        sources = []
+        for name, equals, source in parts:
+            if not equals:  # the source needs no key
+                sources.append(name)
+            elif name in _SOURCE_KEYS:
+                sources.append(source)
+        yield from sources or [""]
 
 
 def _size_bytes(value: str) -> int | None:

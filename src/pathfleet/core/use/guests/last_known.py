@@ -90,8 +90,9 @@ def still_kept(
     """Return the remaining users of the forgotten nodes that have not reported their users again."""
 
     def is_back(column: Column | None, last: LastKnown) -> bool:
-        info = column.published.info if column else None
-        return bool(column and info and info.time > (last.time or 0) and _replaces_kept(column))
+        if column is None or column.published.info is None:
+            return False
+        return column.published.info.time > (last.time or 0) and _replaces_kept(column)
 
     away = {node: last for node, last in kept.items() if not is_back(columns.get(node), last)}
     return remaining(away, (column for node, column in columns.items() if node not in away), configured)
@@ -146,8 +147,10 @@ def unexplained_groups(last: LastKnown, configured: Guests | None) -> set[User]:
 
     On Proxmox VE, volumes belong to guests, whose configurations are known.
     """
+    if configured is not None:
+        return set()
     explained = {wwid for user in last.users if user.kind != GROUP for wwid in user.luns}
-    return {user for user in last.users if user.kind == GROUP and configured is None and not user.luns & explained}
+    return {user for user in last.users if user.kind == GROUP and not user.luns & explained}
 
 
 def may_have_volume(user: User, owner: int | None, *, has_configurations: bool) -> bool:

@@ -98,11 +98,15 @@ def without_luns(storages: Mapping[str, Storage], reported: Reported) -> Iterato
             yield storage
 
 
-def running_on(column: Column | None, found: Users | None) -> set[tuple[str, ...]] | None:
-    """Return kind and number of the guests that run on LUNs of a node, None if it does not tell them all."""
-    if column is None or column.doubt or column.proxmox_reports or (found and (found.unseen or found.cut)):
+def running_on(column: Column | None, report: Users | None) -> set[tuple[str, ...]] | None:
+    """Return kind and number of the guests that run on LUNs of a node, None if its report can lack one."""
+    if column is None or column.doubt or column.proxmox_reports:
         return None
-    return {tuple(each.name.split()[:2]) for each in (found.users if found else ()) if each.kind == GUEST}
+    if report is None:
+        return set()
+    if report.unseen or report.cut:
+        return None
+    return {tuple(user.name.split()[:2]) for user in report.users if user.kind == GUEST}
 
 
 def _may_run_unseen(guest: Guest, lost: set[Mark], report: Users | None) -> bool:
