@@ -21,14 +21,10 @@ from tests.core.examined import of_matches
 _HARMLESS = ("version-spread", "nvme-iopolicy-differs")
 
 
-def disagreements(
-    live, status, fabric, line, cluster=None, *, is_io_alert_closed=False, unused=frozenset(), old_nodes=()
-):
+def disagreements(live, status, fabric, line, cluster=None, *, unused=frozenset()):
     """Yield where an output differs from the lists in `status`. The doctor asks the agents of the `cluster`.
 
-    `is_io_alert_closed`: an earlier release has ended the alert about failed I/O, so its warning must have none.
     `unused`: the WWIDs of LUNs whose own alert may be a warning, although other LUNs make their problem an error.
-    `old_nodes` have an earlier release.
     """
     examined = live.view.examined(time.time())
     listed = Counter((each.code, each.severity) for each in status.problems)
@@ -45,8 +41,8 @@ def disagreements(
     agents = [node for node in cluster.san.nodes.values() if node.powered and node.agent_runs] if cluster else []
     fresh = replace(examined, facts={node.name: cluster.facts(node, examined.now) for node in agents})
     found, failed = run(fresh, RULES)
-    told = {_comparable(as_upgraded(each, old_nodes)) for each in of_matches(found, fresh, in_doctor=True)}
-    shown = {_comparable(as_upgraded(each, old_nodes)) for each in (*status.problems, *status.advice)}
+    told = {_comparable(each) for each in of_matches(found, fresh, in_doctor=True)}
+    shown = {_comparable(each) for each in (*status.problems, *status.advice)}
     if failed or told != shown:
         yield f"only the doctor has {told - shown} and {failed}, only status has {shown - told}"
 
@@ -56,8 +52,6 @@ def disagreements(
     if unmuted := {each.severity for each in failed_io if not each.mute}:  # one alert has the worst open incidents
         wanted -= {("io-failed", severity) for severity in {"error", "warning"} - {min(unmuted)}}
     elif ("io-failed", "error") in wanted:
-        wanted.discard(("io-failed", "warning"))
-    if is_io_alert_closed:
         wanted.discard(("io-failed", "warning"))
     alerted = {(each.cause or each.kind, each.severity) for each in alerts}
     of_used = {(each.kind, each.severity) for each in alerts if not (each.luns and unused.issuperset(each.luns))}
@@ -76,22 +70,13 @@ def disagreements(
         yield f"metrics have {counted} and {states} for {listed}"
 
 
-def as_upgraded(problem, old_nodes):
-    """Return a problem with today's severity. An earlier release publishes a mount on one path as an error."""
-    is_former_error = problem.code == "component-device-in-use" and any(node in old_nodes for node in problem.nodes)
-    return replace(problem, severity="warning") if is_former_error else problem
-
-
 def _comparable(problem):
     severity = None if BY_CODE[problem.code].ceiling != "error" else problem.severity
     return problem.id, problem.short_id, severity, problem.advice, problem.nodes, problem.luns
 
 
-def audit_disagreements(status, audit, unknowable=frozenset()):
-    """Yield where an audit of all nodes differs from `status`. Its earlier captures are those of the sound SAN.
-
-    `unknowable`: the LUNs without a map whose other disks only these captures show, each with its node.
-    """
+def audit_disagreements(status, audit):
+    """Yield where an audit of all nodes differs from `status`. Its earlier captures are those of the sound SAN."""
     live, captured = (
         {(node, lun.wwid): cell for lun in each.luns for node, cell in lun.nodes.items()} for each in (status, audit)
     )
@@ -107,8 +92,6 @@ def audit_disagreements(status, audit, unknowable=frozenset()):
         yield f"only status has fewer paths for {unnamed}"
     for code in (rule.code for rule in RULES if {*rule.needs} - {"cluster"}):
         hidden = pathless if code == "path-of-another-lun" else set()  # without a path, no disk answers
-        if code == "component-device-in-use":
-            hidden = unknowable
         own, other = (cells_of(each, code) - hidden for each in (status, audit))
         if own != other:
             yield f"{code}: status has {own}, the audit {other}"

@@ -18,7 +18,6 @@ class Excuse(Enum):
 
     # states and causes
     STANDBY_RETURNED = 3, "the kernel has taken the standby paths of a failed LUN back, as at a boot"
-    ONE_DISK_SEEN = 4, "since its upgrade from 0.3, the node has had only one disk of the LUN without a map"
     UNSEEN_CONTROLLER = 32, "no host can tell that the failed ports share a controller"
     # alerts
     REFUSED = 772, "the service refuses that very message"
@@ -26,8 +25,6 @@ class Excuse(Enum):
     END_UNKNOWN = 438, "a node of the alert does not report, so its end is unknown"
     STILL_FAILS = 911, "the paths of the alert still fail, and a listed failure has some of them"
     UNSEEN_HARM = 54, "no agent could read the LUN while its I/O failed"
-    UNNOTED_HARM = 5, "only an agent of release 0.3 read the LUN while its I/O failed"
-    OLD_NAME_CONFLICT = 6, "an agent of release 0.3 runs, for which equal names of boot LUNs are a conflict"
     NARROW_ESCAPE = 32, "the last path returned between two readings, as the queueing ran out"
     SHOWN_AGAIN = 44, "the store failed while failed I/O was shown, so its agent cannot know who has read it"
     # planned work

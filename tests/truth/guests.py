@@ -12,18 +12,12 @@ from tests.truth import hardware
 _HELD_SECONDS = 120
 
 
-def keeps_harm(version):
-    """Return whether a release keeps failed I/O as a warning until its users are checked. None is this source."""
-    return version not in ("0.3", "0.4", "0.5")
-
-
 @dataclass(eq=False)
 class Outage:
     """A LUN without a path under a user, `since` this time. From `failed` on, its I/O got errors.
 
     `is_seen`: the agent of the host could read that. `over`: when a path returned, or the user was gone.
     `noticed`: the first time from then on at which the agent could read that.
-    `is_noted`: it was seen by a release that notes failed I/O. `is_lasting`: by one that keeps it as a warning.
     `boot`: the boots of its host until then.
     """
 
@@ -34,23 +28,20 @@ class Outage:
     since: float
     failed: float | None = None
     is_seen: bool = False
-    is_noted: bool = False
     over: float | None = None
     noticed: float | None = None
     queued_until: float | None = None
     boot: int = 0
-    is_lasting: bool = False
 
 
 class Guests:
     """One guest for each LUN in use on each host. `outages`: the present ones. `failures`: all with errors.
 
     `narrow`: those whose path returned in time, but whose queueing would have run out before the next reading.
-    `versions`: the release of each host that has an earlier one.
     """
 
     def __init__(self, san):
-        self.failures, self.narrow, self.versions = [], [], {}
+        self.failures, self.narrow = [], []
         self._san, self.groups, self.outages = san, Groups(), {}
         self._numbers, self._had = {}, set()
         #: The hosts whose agent has not read since it stopped.
@@ -132,10 +123,7 @@ class Guests:
             if self._fails(node, lun, now - outage.since):
                 self.failures += [] if outage.failed else [outage]
                 outage.failed = outage.failed or now
-                is_seen = hardware.reports(node, lun) and host not in self._unwatched
-                outage.is_seen |= is_seen
-                outage.is_noted |= is_seen and self.versions.get(host) != "0.3"
-                outage.is_lasting |= is_seen and keeps_harm(self.versions.get(host))
+                outage.is_seen |= hardware.reports(node, lun) and host not in self._unwatched
         for key in before.keys() - self.outages.keys():
             outage = before[key]
             outage.over = now

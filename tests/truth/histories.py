@@ -425,7 +425,6 @@ class Upgrades(_Chapter):
     def __init__(self, cluster, random, directory, version, *, has_quirks):
         super().__init__(cluster, random, directory, has_quirks=has_quirks, reader=ReaderOfReleases)
         self._version, cluster.versions = version, dict.fromkeys(self._san.nodes, version)
-        self._guests.versions = self.watcher.versions = cluster.versions
 
     def _steps(self):
         return {self._break: 6, self._other_fault: 4, self._reboot: 2, self._unseen_break: 1, self._restart: 1}

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from pathfleet.cli.view.one_line import CRITICAL, OK, WARNING, verdict
 from pathfleet.lab.fabric.fabric import Access
 from tests.truth import hardware
-from tests.truth.agreement import as_upgraded, audit_disagreements, cells_of, disagreements
+from tests.truth.agreement import audit_disagreements, cells_of, disagreements
 from tests.truth.captured import audit_of, captures_of
 from tests.truth.excuses import Excuse
 
@@ -50,19 +50,15 @@ class Watcher:
     """`losses`: the working connections before and after each fault. `allowed`: hardware that can go, by part.
 
     `is_remembered` confirms a problem that is about the past, not about the hardware.
-    `versions`: the release of each host that has an earlier one. Without `guests`, the use of all LUNs is unknown.
+    Without `guests`, the use of all LUNs is unknown.
     """
 
     def __init__(self, cluster):
         self.outcome = Outcome()
         self.losses = []
         self.allowed = {}
-        self.versions = {}
         self.guests = None
-        #: The hosts and WWIDs of LUNs without a map whose other disks no examination has met.
-        self._unknowable = set()
         self.is_remembered = lambda _: False
-        self.is_io_alert_closed = lambda: False
         self._cluster, self._san = cluster, cluster.san
         self._wired = {cell: len(paths) for cell, paths in hardware.paths(self._san).items()}
         self._flapped = {}
@@ -123,17 +119,7 @@ class Watcher:
         self.outcome.log += [f"{step}: {line.line.partition('|')[0]}"]
         self.outcome.log += [f"    {cause.severity} {cause.id} {cause.state}" for cause in status.causes]
         present = _present(status)
-        examined = self._is_examined and self._cluster
-        differences = disagreements(
-            live,
-            status,
-            fabric,
-            line,
-            examined,
-            is_io_alert_closed=self.is_io_alert_closed(),
-            unused=self.unused,
-            old_nodes=self.versions,
-        )
+        differences = disagreements(live, status, fabric, line, self._cluster, unused=self.unused)
         checks = (
             self._past(status),
             self._cells(status, verdict(present).code),
@@ -176,11 +162,6 @@ class Watcher:
     @property
     def _all_report(self):
         return all(map(hardware.reports, self._san.nodes.values()))
-
-    @property
-    def _is_examined(self):
-        """Whether all agents examine their nodes."""
-        return "0.3" not in self.versions.values()
 
     def _past(self, status):
         for each in status.problems:
@@ -238,22 +219,15 @@ class Watcher:
     def _disk_in_use(self, host, lun, paths, status, code):
         """A LUN without a map has no cell. It is a problem if it has other disks, and an error if its disk fails."""
         node = self._san.nodes[host]
-        if self.versions.get(host) == "0.3":
-            self._unknowable.add((host, lun.wwid))
-        elif node.powered and node.agent_runs and len(node.kernel.by_wwid.get(lun.wwid, ())) > 1:
-            self._unknowable.discard((host, lun.wwid))
         if not (node.powered and node.agent_runs and any(path.lun.lun is lun for path in node.kernel.mounts)):
             return
         is_named = (host, lun.wwid) in cells_of(status, "component-device-in-use")
         is_cut_off = any(disk.node == host for cause in status.causes for disk in cause.disks)
         if is_named and (host, lun) not in self._on_one_disk:
             yield "false alarm", f"{lun.name} has only one disk on {host}"
-        is_problem = not paths or (self._is_examined and (host, lun) in self._on_one_disk)
+        is_problem = not paths or (host, lun) in self._on_one_disk
         is_severe_enough = code in (WARNING, CRITICAL) if paths else code == CRITICAL
         if is_problem and not (is_severe_enough and (is_named or is_cut_off)):
-            if paths and (host, lun.wwid) in self._unknowable:
-                self.outcome.excuses.add(Excuse.ONE_DISK_SEEN)
-                return
             yield "no error", f"{lun.name} is mounted on one path of {host}, exit code {code}"
 
     def _dangers(self, status):
@@ -282,10 +256,9 @@ class Watcher:
 
     def _audit(self, status):
         """Compare with an audit of bundles. It cannot know less than status only while all nodes report."""
-        if self._all_report and self._is_examined:
+        if self._all_report:
             audit = audit_of(self._san, self._earlier)
-            status = replace(status, problems=tuple(as_upgraded(each, self.versions) for each in status.problems))
-            yield from (("audit disagrees", text) for text in audit_disagreements(status, audit, self._unknowable))
+            yield from (("audit disagrees", text) for text in audit_disagreements(status, audit))
         if self._all_report:
             self._earlier = self._earlier or captures_of(self._san)
 

@@ -23,7 +23,6 @@ from tests.fakes import MemoryStore
 from tests.system.receivers import any_url
 from tests.truth import hardware
 from tests.truth.excuses import Excuse
-from tests.truth.guests import keeps_harm
 
 _DELAYS = {"error": 60, "warning": 120}
 _OF_CODES = {
@@ -206,10 +205,8 @@ class Reader:
         self._restarts = Counter()
         #: The failures that `status` has had.
         self._shown = set()
-        #: The failures that the admin has acknowledged, and whether a node has had an earlier release.
+        #: The failures that the admin has acknowledged.
         self.acknowledged = set()
-        #: When a host last had a release before 0.6.
-        self._mixed_until = 0
         #: Whether the admin has declared that LUNs come on demand.
         self.is_on_demand = False
 
@@ -220,15 +217,6 @@ class Reader:
                 await routes.add(store, each.name, route, Consent(), any_url)
         self._cluster.on_reading = self._read
         self._watcher.is_remembered = self._is_remembered
-        self._watcher.is_io_alert_closed = self._is_io_alert_closed
-
-    def _is_io_alert_closed(self):
-        """A release before 0.6 ends the alert about failed I/O after its critical time. An upgrade revives none."""
-        if not all(map(keeps_harm, self._guests.versions.values())):
-            return True
-        # an outage that goes on is an error of its own
-        ends = [failure.noticed for failure in self._guests.failures if failure.is_lasting and failure.noticed]
-        return max(ends, default=0) + FAILED_SECONDS <= self._mixed_until
 
     def _is_remembered(self, problem):
         """Return whether a problem is about something that has happened, which the hardware no longer shows."""
@@ -264,7 +252,7 @@ class Reader:
                 # after a crash during the outage, the last report has only an earlier failure
                 if self._san.nodes[outage.host].powered:
                     self._shown.add(outage)
-            elif outage in self._shown and outage.is_lasting:
+            elif outage in self._shown and outage.is_seen:
                 yield f"no problem has the failed I/O of {outage.user}", "harm forgotten", _OVER_SECONDS, None
 
     async def overview(self):
@@ -314,8 +302,6 @@ class Reader:
     async def _read(self):
         self._guests.look(is_reading=True)
         self._note_unheard()
-        if not all(map(keeps_harm, self._guests.versions.values())):
-            self._mixed_until = time.time()
         if not self._cluster.store.memory.lost:
             self._restarts.update(filter(self._guests.shows_restart, self._guests.failures))
         await self._send()
@@ -407,8 +393,6 @@ class Reader:
 
     def _unsent(self, service, problems):
         for problem in problems:
-            if (problem.code, problem.severity) == ("io-failed", "warning") and self._is_io_alert_closed():
-                continue
             for wwid in [None] if problem.cause else problem.luns or [None]:
                 severity = self._least_severity(problem, wwid)
                 if severity is None or (service.only_errors and severity != "error"):
@@ -480,8 +464,6 @@ class Reader:
         nodes = {*item.nodes} or {*self._san.nodes}
         if not all(hardware.reports(self._san.nodes[name]) for name in nodes):
             return Excuse.END_UNKNOWN
-        if item.kind == "alias-conflict" and "0.3" in map(self._watcher.versions.get, self._cluster.agents):
-            return Excuse.OLD_NAME_CONFLICT
         if item.severity == "error":
             cells = hardware.serving(self._san).items()
             lost = [lun for (host, lun), left in cells if not left and host in nodes]
@@ -522,10 +504,10 @@ class Reader:
             if service.names(each.user, each.since):
                 self._named.add((service.name, each))
                 continue
-            if each.is_noted:
+            if each.is_seen:
                 excuse = service.refuses_to_name(each.user, each.since) and Excuse.REFUSED
             else:
-                excuse = Excuse.UNNOTED_HARM if each.is_seen else Excuse.UNSEEN_HARM
+                excuse = Excuse.UNSEEN_HARM
             text = f"{each.user} on {each.host} lost I/O to {each.lun} at {each.failed - self._began:.0f} s"
             yield (
                 text + (f" ({excuse})" if excuse else ""),

@@ -14,7 +14,6 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.cli.view.one_line import CRITICAL, WARNING
-from pathfleet.core.alerts.record import Item
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import inflict
 from tests.truth import hardware, histories, timelapse
@@ -29,7 +28,7 @@ from tests.truth.stepped import stepped
 
 def _topology(excuse):
     is_nvme = excuse is Excuse.UNSEEN_CONTROLLER
-    use = {Excuse.STANDBY_RETURNED: {"in-use": False}, Excuse.ONE_DISK_SEEN: {"mount": "/mnt/data"}}.get(excuse, {})
+    use = {"in-use": False} if excuse is Excuse.STANDBY_RETURNED else {}
     content = {
         "name": "site",
         "defaults": {"no_path_retry": 6},
@@ -136,23 +135,6 @@ class _Cases(_Site):
             self.watcher.violated(*found)
         return "error lowered"
 
-    async def one_disk_seen(self, applies):
-        """At its upgrade, the node has only the mounted disk, or one more."""
-        kernel = self.san.nodes["pve1"].kernel
-        others = [path for path in kernel.paths.values() if path not in kernel.mounts]
-        kernel.delete(others if applies else others[1:])
-        for versions in ({"pve1": "0.3"}, {}):
-            self.watcher.versions = versions
-            for found in self.watcher._cells(replace(self.cluster.live.document(), problems=()), WARNING):
-                self.watcher.violated(*found)
-        return "mounted on one path of pve1"
-
-    async def old_name_conflict(self, applies):
-        self.watcher.versions = {"pve1": "0.3" if applies else "0.4"}
-        self.reader.mail.opened["key"] = Item("key", "alias-conflict:3600", "alias-conflict", "error", "")
-        await self.passes()
-        return "alert never ends"
-
     async def unseen_controller(self, applies):
         """Two causes for one controller are its own ports, or one is a port of the other controller."""
         self.begin("break", "array1-ct0")
@@ -214,17 +196,6 @@ class _Cases(_Site):
             self.repair(name)
             await self.passes(1, 25)
         await self.passes(30, 400)
-        return "harm not sent.* on pve1 "
-
-    async def unnoted_harm(self, applies):
-        """Another node is upgraded before the paths return, or that of the guest."""
-        self.guests.versions, self.reader.is_served = {"pve1": "0.3", "pve2": "0.3"}, False
-        self.begin("break", "array1")
-        await self.passes(1, 60)
-        del self.guests.versions["pve2" if applies else "pve1"]
-        await self.passes(1)
-        self.repair("array1")
-        await self.passes(25, 30, 400)
         return "harm not sent.* on pve1 "
 
     async def narrow_escape(self, applies):
