@@ -27,28 +27,41 @@ compile_the_rest() {
     "$python" -I -m compileall -q -j 0 /usr/lib/pathfleet
 }
 
-# All modules have moved since 0.7, whose services load some only when they need them, for example in an outage.
-has_modules_of_0_7() {
-    [ -e /usr/lib/pathfleet/pathfleet/core/_store/wire.py ]
+# A service loads some modules only when it needs them, for example in an outage, and those of another release would
+# not fit. So each running service gets a copy of its release, which only it sees, and which ends with its restart.
+keep_release_of_running_services() {
+    systemd_runs || return 0
+    for unit in $units; do
+        pid=$(systemctl show --value --property MainPID "$unit") || continue
+        has_own_mounts "$pid" || continue
+        mount_copy_of_release "$pid" ||
+            echo "$unit can fail until this upgrade restarts it, because it has no copy of its modules."
+    done
 }
 
-# Until their restart, these services find them as bytecode in their old places. Later releases never look there.
-# The Debian package has these folders, so that dpkg does not warn of each, and the programs that deliver alerts.
-keep_modules_of_running_agent() {
-    has_modules_of_0_7 || return 0
-    (umask 022 && "$python" -I -m compileall -q -b -j 0 -x /pathfleet/lab/ /usr/lib/pathfleet/pathfleet) || true
+# ProtectSystem gives a service its own mounts. Without them, a copy would hide the files from the package manager.
+has_own_mounts() {
+    mounts=$(readlink "/proc/$1/ns/mnt") || return 1
+    [ "$mounts" != "$(readlink /proc/1/ns/mnt)" ] && [ "$mounts" != "$(readlink /proc/self/ns/mnt)" ]
+}
+
+# The copy is in memory, so no script must remove it. It replaces the files in one step, once it is complete.
+mount_copy_of_release() {
+    copy=$(mktemp -d /run/pathfleet-release.XXXXXX) || return 1
+    status=0
+    nsenter --mount --target "$1" sh -ec '
+        mount --no-mtab -t tmpfs -o mode=755,nodev,nosuid tmpfs "$1"
+        trap "umount --no-mtab $1" EXIT
+        cp -a /usr/lib/pathfleet/. "$1"
+        mount --no-mtab --bind -o ro "$1" /usr/lib/pathfleet
+    ' sh "$copy" || status=$?
+    rmdir "$copy"
+    return $status
 }
 
 # No package manager knows these files.
 remove_bytecode() {
-    find /usr/lib/pathfleet \( -name __pycache__ -o -name '*.pyc' \) -prune -exec rm -rf {} +
-}
-
-# Up to release 0.3, a member of etcd got no drop-in that starts it again. This does not restart etcd.
-keep_etcd_up() {
-    [ -e /etc/pathfleet/etcd/node.json ] || return 0
-    PYTHONPATH=/usr/lib/pathfleet "$python" -Ps -c 'from pathfleet.features.etcd_setup.etcd_service import EtcdService
-EtcdService().keep_up()' || echo 'Run `pathfleet cluster settings`, so that etcd starts again after an error.'
+    find /usr/lib/pathfleet -name __pycache__ -prune -exec rm -rf {} +
 }
 
 # The program and the units of an installation with pip come first in the search paths.

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import build_tree
-from build_tree import DOCUMENTS, LIBRARY, PACKAGING, PYTHONS, epoch, filled, run, write
+from build_tree import DOCUMENTS, PACKAGING, PYTHONS, epoch, filled, run, write
 from pathfleet import __version__
 from pathfleet.system.alerts.proxmox import TEMPLATES
 
@@ -24,7 +24,6 @@ def main() -> None:
             root = build_tree.tree(work, MACHINES[architecture], python=PYTHON, zsh="usr/share/zsh/vendor-completions")
             for template in PACKAGING.glob("proxmox/*.hbs"):
                 write(root / TEMPLATES.relative_to("/") / template.name, template.read_bytes())
-            add_places_of_running_agent(root)
             add_documents(root)
             add_control(root, architecture)
             for path in root.rglob("*"):
@@ -33,18 +32,6 @@ def main() -> None:
             package.parent.mkdir(parents=True, exist_ok=True)
             run("dpkg-deb", "--root-owner-group", "-Zxz", "--build", root, package)
             print(package)
-
-
-def add_places_of_running_agent(root: Path) -> None:
-    """Write what an agent of 0.7 needs between the unpacking and its restart."""
-    package = root / LIBRARY / "pathfleet"
-    for line in (PACKAGING / "debian/former-folders").read_text("utf-8").splitlines():
-        if not line.startswith("#"):
-            (package / line).mkdir(parents=True, exist_ok=True)
-    # It starts these by name. In a new process, its own would meet the other modules of this release.
-    for program in ("delivery_process", "standby_process"):
-        source = f"from pathfleet.system.alerts.{program} import main\n\nmain()\n"
-        write(package / f"system/_alerts/{program}.py", source.encode())
 
 
 def add_documents(root: Path) -> None:

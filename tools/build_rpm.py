@@ -16,7 +16,7 @@ PYTHON = "/usr/libexec/pathfleet/python"
 #: The versions that it accepts.
 PYTHONS = ("3.11", "3.12", "3.13")
 PRESET = "usr/lib/systemd/system-preset/98-pathfleet.preset"
-SCRIPTS = ("post", "posttrans", "preun", "postun")
+SCRIPTS = ("pre", "post", "posttrans", "preun", "postun")
 
 
 def main() -> None:

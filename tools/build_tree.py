@@ -66,7 +66,6 @@ def tree(work: Path, machine: str, *, python: str, zsh: str, versions: tuple[str
     add_python(work, root / LIBRARY, f"{machine}-manylinux_2_28", versions)
     for target, source in FILES.items():
         write(root / target, (REPOSITORY / source).read_bytes())
-    (root / "usr/lib/systemd/system/pathfleet-apply.service").symlink_to("pathfleet-executor.service")  # as in 0.1
     for file in (PACKAGING / "monitoring").iterdir():
         if ".test." not in file.name:
             write(root / "usr/share/pathfleet/monitoring" / file.name, file.read_bytes())

@@ -15,7 +15,6 @@ OLDER = "0.1.9"
 WWID = "360014055a00000000000000000000000"
 SETTINGS = "/etc/pathfleet/pathfleet.toml"
 DROP_INS = "/etc/multipath/conf.d/zz-pathfleet-*.conf"
-ETCD_DROP_IN = "/etc/systemd/system/etcd.service.d/50-pathfleet.conf"
 
 
 def require_machines() -> None:
@@ -55,16 +54,14 @@ def repeat(node: Guest, command: str) -> None:
     node.run(f"until pathfleet {command}; do sleep 1; done", deadline=SECONDS)
 
 
-def become_an_old_member(node: Guest) -> str:
-    """Set up etcd as release 0.3 did, without a drop-in. Return the ID of its process."""
+def become_a_member(node: Guest) -> str:
+    """Set up etcd, and return the ID of its process."""
     repeat(node, "cluster init 10.0.2.15")
-    node.run(f"rm -r $(dirname {ETCD_DROP_IN}) && systemctl daemon-reload", deadline=SECONDS)
-    assert _of_etcd(node, "Restart") != "always"
     return _of_etcd(node, "MainPID")
 
 
 def check_etcd_is_kept_up(node: Guest, process: str) -> None:
-    """Check that an upgrade has left etcd running, and that systemd now starts it again after it has exited."""
+    """Check that an upgrade has left etcd running, and that systemd starts it again after it has exited."""
     assert (_of_etcd(node, "MainPID"), _of_etcd(node, "Restart")) == (process, "always")
     node.run(f"kill {process}")
     block_until(lambda: _of_etcd(node, "MainPID"), lambda now: now not in {process, "0"}, seconds=SECONDS, every=2)

@@ -17,7 +17,7 @@ from tests.packaging.nodes import (
     SECONDS,
     SETTINGS,
     WWID,
-    become_an_old_member,
+    become_a_member,
     check_etcd_is_kept_up,
     connect_luns,
     repeat,
@@ -131,12 +131,12 @@ def test_a_package_is_installed_upgraded_and_removed(
 
 
 @pytest.mark.parametrize("has_package", [True])
-def test_an_upgrade_lets_systemd_start_etcd_again_and_a_purge_leaves_its_files(
+def test_an_upgrade_leaves_etcd_running_and_a_purge_leaves_its_files(
     node: Guest, package: Path, tmp_path: Path, publish: Callable[[Path], None]
 ) -> None:
     installation.start_package(node)
     wait_for_status(node)
-    process = become_an_old_member(node)
+    process = become_a_member(node)
     publish(with_version(package, "99.0.0", tmp_path / "newer"))
     apt(node, "upgrade")
     check_etcd_is_kept_up(node, process)
@@ -145,6 +145,22 @@ def test_an_upgrade_lets_systemd_start_etcd_again_and_a_purge_leaves_its_files(
     assert "/etc/pathfleet/etcd stays" in apt(node, "purge pathfleet")
     assert services(node, "ActiveState") == ["ActiveState=inactive"] * 2
     assert node.run("ls -d /etc/pathfleet/* /usr/lib/pathfleet", check=False).stdout == b"/etc/pathfleet/etcd\n"
+
+
+@pytest.mark.parametrize("has_package", [True])
+def test_a_running_agent_keeps_its_release_until_its_restart(node: Guest, package: Path) -> None:
+    installation.start_package(node)
+    wait_for_status(node)
+    node.put(package, "/root/pathfleet.deb")
+    pid = "$(systemctl show --value -p MainPID pathfleet-agent)"
+    kind = f"stat --file-system --format %T /proc/{pid}/root/usr/lib/pathfleet/pathfleet /usr/lib/pathfleet"
+    said = node.run("dpkg --unpack /root/pathfleet.deb 2>&1", deadline=SECONDS).stdout
+    of_agent, of_host = node.run(kind).stdout.split()
+    assert of_agent == b"tmpfs" != of_host, said
+    assert b"no copy" not in said
+    wait_for_status(node)
+    node.run("dpkg --configure pathfleet", deadline=SECONDS)
+    assert node.run(kind).stdout.split() == [of_host, of_host]
 
 
 def check_start_without_quorum(node: Guest) -> None:

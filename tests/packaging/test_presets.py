@@ -85,15 +85,6 @@ def test_an_upgrade_of_the_rpm_keeps_choices_that_differ_from_the_presets(root: 
     assert systemctl(root, "is-enabled", *UNITS) == ["disabled", "enabled"]
 
 
-def test_the_rpm_restarts_the_services_of_0_7_before_their_modules_are_removed(root: Path) -> None:
-    install_rpm(root)
-    assert "try-restart" not in run(root, "rpm/post", "2")
-    former = root / "usr/lib/pathfleet/pathfleet/core/_store/wire.py"
-    former.parent.mkdir(parents=True)
-    former.touch()
-    assert re.findall(r"(?m)^try-restart (.*)", run(root, "rpm/post", "2")) == [*UNITS]
-
-
 @pytest.mark.parametrize("state", ["enabled", "disabled", "masked"])
 def test_the_debian_package_enables_what_the_site_allows(root: Path, state: str) -> None:
     choose(root, state)

@@ -18,7 +18,7 @@ from tests.packaging.nodes import (
     SECONDS,
     SETTINGS,
     WWID,
-    become_an_old_member,
+    become_a_member,
     check_etcd_is_kept_up,
     connect_luns,
     repeat,
@@ -97,7 +97,7 @@ def rpm(node: Guest, arguments: str) -> str:
     """Return what rpm says. It reports a failed script only there."""
     said = node.run(f"cd /root && rpm {arguments} 2>&1", deadline=SECONDS).stdout.decode()
     print(f"rpm {arguments}\n{said}")
-    assert not re.search(r"(?i)failed|error|not found", said)
+    assert not re.search(r"(?i)failed|error|not found|no copy", said)
     return said
 
 
@@ -118,7 +118,7 @@ def test_an_rpm_is_installed_upgraded_removed_and_replaces_pip(node: Guest) -> N
     check_installation(node)
     repeat(node, f"config lun add {WWID} --yes")
     node.run(f"until ls {DROP_INS}; do sleep 1; done", deadline=SECONDS)
-    etcd = become_an_old_member(node)
+    etcd = become_a_member(node)
     settings = node.get(SETTINGS)
     check_upgrade(node)
     check_etcd_is_kept_up(node, etcd)

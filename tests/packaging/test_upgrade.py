@@ -1,6 +1,6 @@
 """dpkg replaces the package of the previous release under its running agent. `make test-real PART=deb` runs this.
 
-All changes go to overlays in a mount namespace, in which no systemd runs. The SAN is simulated.
+All changes go to overlays in a mount namespace, in which a stand-in answers for systemd. The SAN is simulated.
 """
 
 import asyncio
@@ -41,6 +41,21 @@ done
 echo ready
 exec cat
 """
+#: It knows the process of the agent, and starts nothing.
+SYSTEMD = """
+mkdir -p /run/systemd/system
+echo 0 >/run/agent.pid
+cat >/usr/bin/systemctl <<'END'
+#!/bin/sh
+case "$*" in
+show*MainPID*agent*) cat /run/agent.pid ;;
+show*MainPID*) echo 0 ;;
+esac
+END
+chmod +x /usr/bin/systemctl
+"""
+#: Like the agent's unit, this gives the process its own mounts.
+AS_SERVICE = "unshare", "--mount", "--propagation", "slave"
 
 
 class Host:
@@ -65,12 +80,21 @@ class Host:
         code, said = await self.run("dpkg", "--force-depends", *arguments)
         assert code == 0, said
         assert "unable to delete" not in said
+        assert "no copy" not in said
+
+    async def has_new_release(self):
+        """Return whether the host no longer sees the modules of the previous release."""
+        modules = "cd {} && find . -name '*.py' | sort | xargs cat | cksum"
+        installed = await self.run("sh", "-c", modules.format("/usr/lib/pathfleet/pathfleet"))
+        released = await self.run("sh", "-c", modules.format(previous.source() / "pathfleet"))
+        return installed != released
 
     @asynccontextmanager
-    async def agent(self, log):
+    async def agent(self, log, launcher=AS_SERVICE):
         with log.open("ab") as file:
-            process = await self.start("pathfleet", "agent", output=file)
+            process = await self.start(*launcher, "pathfleet", "agent", output=file)
         try:
+            await self.run("sh", "-c", f"echo {process.pid} >/run/agent.pid")
             yield
         finally:
             process.terminate()
@@ -130,6 +154,7 @@ async def site(tmp_path):
         member = Member(san.nodes["pve1"], tmp_path)
         async with isolated(member.environment) as host, open_store(member.environment["PATHFLEET_STORE"], node="x"):
             await host.dpkg("--install", released)
+            assert await host.run("sh", "-ec", SYSTEMD) == (0, "")
             assert (await host.run("pathfleet", "alerts", "routes", "add", "pager", url))[0] == 0
             yield Site(san, member, host, received, tmp_path / "agent.log")
             assert "Traceback" not in (tmp_path / "agent.log").read_text()
@@ -141,6 +166,7 @@ async def test_an_outage_between_unpacking_and_restart_is_sent_and_ends(package,
     async with site.host.agent(site.log):
         (standby,) = await site.logs(r"alert-standby-ready pid=(\d+)")
         await site.host.dpkg("--unpack", package)
+        assert await site.host.has_new_release()
         await site.request("GET", "impact?component=fabric:A")  # the agent loads its code only now
 
         os.kill(int(standby), signal.SIGKILL)  # so that the agent starts both of its programs by their names
@@ -167,3 +193,12 @@ async def test_an_outage_that_is_not_yet_sent_at_the_restart_is_sent_by_the_new_
     async with site.host.agent(site.log):
         (page,) = await until(site.pages, seconds=SECONDS)
         await site.ends_after_repair(page)
+
+
+async def test_an_agent_without_its_own_mounts_does_not_hide_the_new_release(package, site):
+    async with site.host.agent(site.log, launcher=()):
+        await site.logs("alert-standby-ready")
+        assert not await site.host.has_new_release()
+        await site.host.dpkg("--install", package)
+        assert await site.host.run("findmnt", "--mountpoint", "/usr/lib/pathfleet") == (1, "")
+        assert await site.host.has_new_release()

@@ -98,17 +98,24 @@ class Member:
         return json.loads(ran.out)
 
     @asynccontextmanager
-    async def running(self) -> AsyncIterator[None]:
-        """Run the agent and the configuration service."""
+    async def running(self, *launcher: str) -> AsyncIterator[list[int]]:
+        """Run the agent and the configuration service, each after the words of a `launcher`. Give their IDs."""
         self._log.write_bytes(b"")
+        pids = []
         async with AsyncExitStack() as stack:
             for arguments in (("-m", "pathfleet", "agent"), ("-c", _FOLLOW, str(self._files))):
                 with self._log.open("ab") as log:
                     process = await asyncio.create_subprocess_exec(
-                        sys.executable, *arguments, env={**os.environ, **self.environment}, stdout=log, stderr=log
+                        *launcher,
+                        sys.executable,
+                        *arguments,
+                        env={**os.environ, **self.environment},
+                        stdout=log,
+                        stderr=log,
                     )
                 stack.push_async_callback(_ended, process)
-            yield
+                pids.append(process.pid)
+            yield pids
 
     def log(self) -> str:
         """Return the logs of both processes."""
