@@ -116,15 +116,15 @@ def _reported(source: Source, expectations: Expectations, *, native: bool) -> di
     details, doubt = source.details, source.doubt
     special = {*details, *paths_expected(expectations)}
     # most LUNs have only a report, and the same as the last one
-    plain, last = None, MapReport("", 0, 0)
+    plain = None
+    last = MapReport("", 0, 0)
     for wwid, map_ in source.maps.items():
-        if (
-            plain is not None
-            and map_.paths_active == last.paths_active
+        is_like_last = (
+            map_.paths_active == last.paths_active
             and map_.paths_total == last.paths_total
             and map_.state == last.state
-            and wwid not in special
-        ):
+        )
+        if is_like_last and plain is not None and wwid not in special:
             found[wwid] = plain
             continue
         detail = details.get(wwid, _NO_DETAIL)
@@ -136,7 +136,8 @@ def _reported(source: Source, expectations: Expectations, *, native: bool) -> di
             cell = made[key] = _told_by_proxmox(cell) if source.proxmox_reports and not doubt else cell
         found[wwid] = cell
         if wwid not in special:
-            plain, last = cell, map_
+            plain = cell
+            last = map_
     return found
 
 

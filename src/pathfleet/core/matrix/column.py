@@ -25,6 +25,7 @@ from pathfleet.core.report.fabric import (
     protocol_of,
     targets_of,
 )
+from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import NO_MAP, MapReport, Report
 from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.reasons import DoubtKind, NodeDoubt
@@ -157,7 +158,9 @@ class Column(Struct, frozen=True, dict=True):
         if theirs is None or (self.published.nvme and not self.proxmox_reports):
             return own
         is_partial = bool(own.maps.keys() - theirs.namespaces.keys())
-        gap = _NO_NAMESPACES if not theirs.knows_namespaces else _PARTIAL if is_partial else None
+        gap = _PARTIAL if is_partial else None
+        if not theirs.knows_namespaces:
+            gap = _NO_NAMESPACES
         return Source(
             theirs.namespaces, _joined(own.maps, own.had), theirs.details, own.doubt, gap, proxmox_reports=True
         )
@@ -249,10 +252,9 @@ class Column(Struct, frozen=True, dict=True):
     def targets(self, wwid: str) -> Iterator[str]:
         """Yield the target ports at which the node has or had a LUN."""
         if (report := self.published.fabric) and (wwids := self.counted_by(report)):
-            for path_pattern in (
-                path_pattern for path_pattern, luns in path_patterns_of(report, wwids) if wwid in luns
-            ):
-                yield from (port.name for port in targets_of(report, path_pattern))
+            for path_pattern, luns in path_patterns_of(report, wwids):
+                if wwid in luns:
+                    yield from (port.name for port in targets_of(report, path_pattern))
 
     @cached_property
     def gap(self) -> str | None:
@@ -295,35 +297,50 @@ class Column(Struct, frozen=True, dict=True):
 
 def judge(name: str, online: bool | None, published: Published, now: int, clock: WrongClock | None = None) -> Column:
     """Return the column of a node at `now` (epoch seconds)."""
-    if theirs := _speaks_for(online, published, now):
-        doubt = _unreachable(online) or published.doubt or _age(theirs.report.time, now)
-        doubt = doubt or _error(theirs.published.error)
-    else:
-        doubt = _doubt(online, published, now)
-    is_own = published.nvme is not None and not theirs
-    of_proxmox = _age(published.proxmox.report.time, now) if published.proxmox else _UNREPORTED
-    of_nvme = _unreachable(online) or (_nvme_doubt(published, now) if is_own else of_proxmox)
+    theirs = _speaks_for(online, published, now)
+    maps_doubt = _doubt_by(theirs, online, published, now) if theirs else _doubt(online, published, now)
+    proxmox_doubt = _age(published.proxmox.report.time, now) if published.proxmox else _UNREPORTED
+    agent_reads_nvme = published.nvme is not None and theirs is None
+    nvme_doubt = _unreachable(online)
+    if nvme_doubt is None:
+        nvme_doubt = _nvme_doubt(published, now) if agent_reads_nvme else proxmox_doubt
     if clock and clock.node != name:
-        seeming, misjudged = _STALE if clock.is_ahead else _AHEAD, NodeDoubt("misjudged", clock.says)
-        doubt, of_nvme = (misjudged if found == seeming else found for found in (doubt, of_nvme))
-    whole = doubt or (of_nvme if is_own and _uses_nvme(published) else None)
+        maps_doubt = _blamed_on(clock, maps_doubt)
+        nvme_doubt = _blamed_on(clock, nvme_doubt)
+
+    # a doubt about namespaces is one about the node only if it has any
+    doubt = maps_doubt
+    if doubt is None and agent_reads_nvme and _uses_nvme(published):
+        doubt = nvme_doubt
+    doubt_text, doubt_kind = _text_and_kind(doubt)
+    nvme_doubt_text, nvme_doubt_kind = _text_and_kind(nvme_doubt)
     return Column(
         name,
         online,
         published,
         _daemon_by(theirs) if theirs else _daemon(published),
-        shortened(whole.says) if whole else None,
+        doubt_text,
         theirs is not None,
-        shortened(of_nvme.says) if of_nvme else None,
+        nvme_doubt_text,
         clock,
-        maps_are_known=doubt != whole,
-        proxmox_is_current=bool(online) and of_proxmox is None,
+        maps_are_known=maps_doubt != doubt,
+        proxmox_is_current=bool(online) and proxmox_doubt is None,
         has_stopped=_stopped(published, now) is not None,
-        doubt_kind=whole.kind if whole else None,
-        namespaces_doubt_kind=of_nvme.kind if of_nvme else None,
-        is_away=doubt is not None and _is_away(published, now),
+        doubt_kind=doubt_kind,
+        namespaces_doubt_kind=nvme_doubt_kind,
+        is_away=maps_doubt is not None and _is_away(published, now),
         is_booting=_is_booting(online, published, now),
     )
+
+
+def _blamed_on(clock: WrongClock, doubt: NodeDoubt | None) -> NodeDoubt | None:
+    """Return a doubt about another node, or `misjudged` if the wrong clock of the judging node explains it."""
+    explained = _STALE if clock.is_ahead else _AHEAD
+    return NodeDoubt("misjudged", clock.says) if doubt == explained else doubt
+
+
+def _text_and_kind(doubt: NodeDoubt | None) -> tuple[str | None, DoubtKind | None]:
+    return (shortened(doubt.says), doubt.kind) if doubt else (None, None)
 
 
 def again(column: Column, now: int, clock: WrongClock | None = None) -> Column:
@@ -406,7 +423,14 @@ def _error(text: str | None) -> NodeDoubt | None:
     return NodeDoubt("error", text) if text else None
 
 
+def _doubt_by(theirs: proxmox.Status, online: bool | None, published: Published, now: int) -> NodeDoubt | None:
+    """Return why the maps that Proxmox VE reports are unknown."""
+    unusable = _unreachable(online) or published.doubt
+    return unusable or _age(theirs.report.time, now) or _error(theirs.published.error)
+
+
 def _doubt(online: bool | None, published: Published, now: int) -> NodeDoubt | None:
+    """Return why the maps that the agent reports are unknown."""
     last = published.report or published.info
     # a node without maps has no report, so the time of its information counts
     too_old = _age(last.time, now) if last else None
@@ -445,29 +469,40 @@ def _nvme_doubt(published: Published, now: int) -> NodeDoubt | None:
 
 
 def _uses_nvme(published: Published) -> bool:
-    info, nvme = published.info, published.nvme
-    return bool(info and info.nvme and nvme and (nvme.report or nvme.had or nvme.trouble or info.nvme.error))
+    """Return whether a node has or had namespaces, or may have some that cannot be read."""
+    info = published.info
+    nvme = published.nvme
+    if not (info and info.nvme and nvme):
+        return False
+    return bool(nvme.report or nvme.had or nvme.trouble or info.nvme.error)
 
 
 def _unreported(published: Published, now: int) -> NodeDoubt | None:
     """Return why the node does not report its maps."""
-    info, told = published.info, published.report
+    info = published.info
+    report = published.report
     if info is None:
-        return None if told else NodeDoubt("no-report")
+        return None if report else NodeDoubt("no-report")
     if abs(now - info.time) > STALE:
-        return None
+        return None  # the state of multipathd is out of date, so only the age of the values counts
     if info.multipathd == Daemon.NOT_RESPONDING:
         return NodeDoubt("not-responding", info.reason or "no reason reported")
-    if _uses_nvme(published) and not (told or published.had or info.unchecked_maps):
-        return None  # a node with only namespaces needs no multipathd
-    if not told and published.had and any(each.state == NO_MAP for each in published.had.maps.values()):
-        return None  # the kernel has no maps, so these are missing
-    is_newer = told is None or told.time <= info.time
-    if info.multipathd == Daemon.NOT_RUNNING and is_newer:
+    if report is None and _has_no_maps(published, info):
+        return None
+    if report and report.time > info.time:
+        return None  # the report is newer than the state of multipathd
+    if info.multipathd == Daemon.NOT_RUNNING:
         return NodeDoubt("not-running", info.reason or "multipathd is not running")
-    if info.multipathd == Daemon.NOT_INSTALLED and is_newer and (told or published.had):
+    if info.multipathd == Daemon.NOT_INSTALLED and (report or published.had):
         return NodeDoubt("not-installed")
     return None
+
+
+def _has_no_maps(published: Published, info: PublishedNodeInfo) -> bool:
+    """Return whether a node without a report is known to have no maps, even without multipathd."""
+    if published.had:  # if the kernel has no maps, these are missing
+        return any(map_.state == NO_MAP for map_ in published.had.maps.values())
+    return _uses_nvme(published) and not info.unchecked_maps  # a node with only namespaces needs no multipathd
 
 
 def _age(time: int, now: int) -> NodeDoubt | None:

@@ -20,6 +20,9 @@ V = TypeVar("V", int, str)
 #: The WWIDs of each alias on any node, without those that have no node in common with another one.
 Aliases = Mapping[str, Collection[str]]
 
+#: Whether a node certainly has a LUN now, and the size, transport and name that it reports.
+_Answer = tuple[bool, int | None, str | None, str | None]
+
 #: A name that multipathd made up says nothing, and can differ between nodes.
 FRIENDLY = re.compile(r"mpath[a-z]{1,8}")
 _NODES_SHOWN = 4
@@ -40,48 +43,71 @@ def lun_facts(wwid: str, nodes: Iterable[str], columns: Mapping[str, Column]) ->
 
     Nodes in doubt and nodes that lost the LUN count only if no other node reports a value.
     """
-    sure, doubted = LunFacts({}, {}, {}, {}), LunFacts({}, {}, {}, {})
-    alike: dict[tuple[bool, int | None, str | None, str | None], list[str]] = {}
-    last, run = None, list[str]()
+    nodes_by_answer, arrays = _ask(wwid, nodes, columns)
+    sure = LunFacts({}, {}, {}, {})
+    doubted = LunFacts({}, {}, {}, {})
+    for (is_sure, size, transport, name), its_nodes in nodes_by_answer.items():
+        facts = sure if is_sure else doubted
+        if size is not None:
+            facts.sizes.setdefault(size, []).extend(its_nodes)
+        if transport:
+            facts.transports.setdefault(transport, []).extend(its_nodes)
+        if name:
+            facts.names.setdefault(name, []).extend(its_nodes)
+    is_partly_named = bool(sure.names) and _has_map_without_alias(nodes_by_answer, columns)
+    return LunFacts(
+        sure.names or doubted.names,
+        sure.sizes or doubted.sizes,
+        sure.transports or doubted.transports,
+        arrays,
+        is_partly_named,
+    )
+
+
+def _ask(
+    wwid: str, nodes: Iterable[str], columns: Mapping[str, Column]
+) -> tuple[dict[_Answer, list[str]], dict[str, list[str]]]:
+    """Return the nodes by their answer about a LUN, and its array with one node that reports it.
+
+    Both come from one loop, because there may be 64,000 cells.
+    """
+    nodes_by_answer: dict[_Answer, list[str]] = {}
+    last_answer = None
+    same_answer: list[str] = []
+    node_by_array: dict[str, list[str]] = {}
+    is_array_sure = False
     prefix, other_prefix = prefixes(wwid)
     for node in nodes:
         column = columns[node]
         maps, had, details, arrays = column.tables
         if (map_ := maps.get(wwid)) is not None:
             name = details[wwid].name if wwid in details else None
-            said = not column.doubt, map_.size, map_.transport, name
+            answer = not column.doubt, map_.size, map_.transport, name
         elif map_ := had.get(wwid):
-            said = False, map_.size, map_.transport, map_.name
+            answer = False, map_.size, map_.transport, map_.name
         else:
             continue
-        if said != last:
-            last, run = said, alike.setdefault(said, [])
-        run.append(node)
-        # the first one is enough, because a LUN has one array and there may be 64,000 cells
-        if (
-            (arrays or had)
-            and not sure.arrays
-            and (prefix in arrays or other_prefix in arrays or wwid in had)
-            and (said[0] or not doubted.arrays)
-            and (array := column.array_of(wwid))
-        ):
-            (sure if said[0] else doubted).arrays[array] = [node]
-    for (is_sure, size, transport, name), who in alike.items():
-        answers = sure if is_sure else doubted
-        if size is not None:
-            answers.sizes.setdefault(size, []).extend(who)
-        if transport:
-            answers.transports.setdefault(transport, []).extend(who)
-        if name:
-            answers.names.setdefault(name, []).extend(who)
-    unnamed = (node for (is_sure, _, _, name), who in alike.items() if is_sure and not name for node in who)
-    return LunFacts(
-        sure.names or doubted.names,
-        sure.sizes or doubted.sizes,
-        sure.transports or doubted.transports,
-        sure.arrays or doubted.arrays,
-        bool(sure.names) and any(columns[node].published.has_names for node in unnamed),
-    )
+        if answer != last_answer:  # most nodes answer as the one before
+            last_answer = answer
+            same_answer = nodes_by_answer.setdefault(answer, [])
+        same_answer.append(node)
+
+        if is_array_sure or not (arrays or had):
+            continue  # a LUN has one array, so the first sure answer is enough
+        may_know_array = prefix in arrays or other_prefix in arrays or wwid in had
+        is_sure = answer[0]
+        if may_know_array and (is_sure or not node_by_array) and (array := column.array_of(wwid)):
+            node_by_array = {array: [node]}
+            is_array_sure = is_sure
+    return nodes_by_answer, node_by_array
+
+
+def _has_map_without_alias(nodes_by_answer: Mapping[_Answer, list[str]], columns: Mapping[str, Column]) -> bool:
+    """Return whether a node certainly uses the WWID as the name of its map."""
+    for (is_sure, _size, _transport, name), nodes in nodes_by_answer.items():
+        if is_sure and not name and any(columns[node].published.has_names for node in nodes):
+            return True
+    return False
 
 
 def taken(answers: Mapping[V, list[str]]) -> V | None:

@@ -32,45 +32,64 @@ def head(
     name: str | None = None,
 ) -> LunHead:
     """Return the head of a row. A LUN that is expected only on nodes outside of the cluster is unknown."""
-    alias, transport, array = taken(said.names), taken(said.transports), taken(said.arrays)
     return LunHead(
         wwid,
-        alias and shortened(alias, 128),
+        _most_reported(said.names, limit=128),
         worst_state(row),
         taken(said.sizes),
-        transport and shortened(transport, 40),
+        _most_reported(said.transports, limit=40),
         expected.storages if expected else (),
         warnings(wwid, said, expected, nodes, aliases),
-        array and shortened(array, 40),
+        _most_reported(said.arrays, limit=40),
         name=name,
     )
+
+
+def _most_reported(nodes_by_text: Mapping[str, list[str]], limit: int) -> str | None:
+    text = taken(nodes_by_text)
+    return text and shortened(text, limit)
 
 
 def node_head(column: Column) -> NodeHead:
     """Return the head of a column."""
     info = column.published.info
-    why_not = info.reason if info and not column.is_nvme_only else None
     doubt = column.doubt or column.gap
     warned = (*column.published.warnings, *column.unread_state, *_of_clock(column), *proxmox_warnings(column))
+    reason = doubt or _remark(column)
     return NodeHead(
         column.node,
         column.online,
         column.daemon,
-        doubt or (_BY_PROXMOX if column.proxmox_reports else why_not and shortened(why_not)) or None,
-        _applied(column),
-        info.versions if info else Versions(),
-        warned,
-        doubt is None,
-        column.proxmox_reports and column.doubt is None,
-        state=_state_of(column),
+        reason=reason,
+        apply=_applied(column),
+        versions=info.versions if info else Versions(),
+        warnings=warned,
+        maps_known=doubt is None,
+        by_proxmox=column.proxmox_reports and column.doubt is None,
+        state=_node_state(column),
         unread=column.unread_state if warned else None,
     )
 
 
-def _state_of(column: Column) -> State:
-    if column.doubt is None and not (column.daemon == Daemon.NOT_RUNNING and column.dm.had):
-        return State.UNKNOWN if column.gap and not column.proxmox_reports else State.OPTIMAL
-    return State.FAILED if column.online and column.daemon == Daemon.NOT_RUNNING else State.UNKNOWN
+def _remark(column: Column) -> str | None:
+    """Return that Proxmox VE reports a node, or else why the multipathd that it needs does not run."""
+    if column.proxmox_reports:
+        return _BY_PROXMOX
+    info = column.published.info
+    if info and info.reason and not column.is_nvme_only:
+        return shortened(info.reason)
+    return None
+
+
+def _node_state(column: Column) -> State:
+    """Return failed if a node needs a multipathd that does not run, optimal if its LUNs are reported, else unknown."""
+    is_daemon_down = column.daemon == Daemon.NOT_RUNNING
+    if is_daemon_down and (column.doubt is not None or column.dm.had):
+        return State.FAILED if column.online else State.UNKNOWN
+    if column.doubt is not None:
+        return State.UNKNOWN
+    may_have_unreported_luns = column.gap and not column.proxmox_reports
+    return State.UNKNOWN if may_have_unreported_luns else State.OPTIMAL
 
 
 def _applied(column: Column) -> Applied | None:

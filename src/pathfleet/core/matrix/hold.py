@@ -24,8 +24,10 @@ def hold_of(cell: Cell, column: Column, wwid: str, now: int) -> Hold | None:
     detail = column.details.get(wwid, MapDetail())
     if Flag.QUEUEING not in cell.flags:
         report = column.published.nvme if is_native else column.published
-        if detail.unsure or not report or report.torn or not (report.has_names or wwid in report.details):
+        if detail.unsure or report is None or report.torn:
             return None  # the flag may only be missing
+        if not report.has_names and wwid not in report.details:
+            return None  # its detail may be among those that are missing
         return Hold(0)
     if detail.until and not column.is_clock_wrong:
         return Hold(max(detail.until - now, 0), at_least=is_native)

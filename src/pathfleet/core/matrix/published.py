@@ -41,10 +41,12 @@ from pathfleet.core.wire.wire import STALE
 from pathfleet.errors import Malformed, Torn
 
 T = TypeVar("T")
+_OfOneStart = TypeVar("_OfOneStart", Users, NodeLog, LunContents)
 
 
 #: The warning about a node with too many LUNs for one value. The node itself works.
 CUT = "some problems and names of its maps are missing, because they exceed the size limit"
+_NO_DETAIL = Detail(0)
 
 
 class Published(Struct, frozen=True):
@@ -114,7 +116,8 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
     before = before or Published()
     warnings: list[str] = []
     info = _of_key(values, node.KEY, node.decode, warnings)
-    found, nvme = _maps(values, before), None
+    maps = _maps(values, before)
+    nvme = None
     # after a downgrade, the values about namespaces stay in the store
     if info and info.nvme and info.nvme.version == nvme_keys.VERSION:
         nvme = _source(values, before.nvme or Published(), nvme_keys.KEY, nvme_keys.EXPECTED_KEY, nvme_keys.DETAIL_KEY)
@@ -127,25 +130,32 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
     contents = kept(lun_contents.KEY, before.contents, lun_contents.decode)
     log = kept(_log.KEY, before.log, _log.decode)
     examined = kept(examination.KEY, before.examination, examination.decode) if info else None
+    if examined and examined.version != examination.VERSION:
+        examined = None
     fabric_key = nvme_keys.FABRIC_KEY if nvme and nvme_keys.FABRIC_KEY in values else fabric.KEY
-    of_nvme = nvme.invalid if nvme else ()
+    nvme_warnings = nvme.invalid if nvme else ()
     return replace(
-        found,
+        maps,
         info=info,
-        users=used if used and info and used.start == info.start else None,
-        log=log if log and info and log.start == info.start else None,
-        contents=contents if contents and info and contents.start == info.start else None,
+        users=_if_of_same_start(used, info),
+        log=_if_of_same_start(log, info),
+        contents=_if_of_same_start(contents, info),
         boot=kept(boot.KEY, before.boot, boot.decode),
         failed_io=kept(failed_io.KEY, before.failed_io, failed_io.decode),
         applied=_of_key(values, applied.KEY, applied.decode, warnings),
         fabric=_of_key(values, fabric_key, fabric.decode, warnings),
-        warnings=(*found.warnings, *warnings, *of_nvme),
-        invalid=(*found.invalid, *warnings, *of_nvme),
-        torn=found.torn or bool(nvme and nvme.torn),
-        has_names=found.has_names and info is not None,
+        warnings=(*maps.warnings, *warnings, *nvme_warnings),
+        invalid=(*maps.invalid, *warnings, *nvme_warnings),
+        torn=maps.torn or bool(nvme and nvme.torn),
+        has_names=maps.has_names and info is not None,
         nvme=nvme,
-        examination=examined if examined and examined.version == examination.VERSION else None,
+        examination=examined,
     )
+
+
+def _if_of_same_start(value: _OfOneStart | None, info: PublishedNodeInfo | None) -> _OfOneStart | None:
+    """Return a value if the same start of the agent has published it and the `info`, else None."""
+    return value if value and info and value.start == info.start else None
 
 
 def _maps(values: Mapping[str, bytes], before: Published) -> Published:
@@ -163,32 +173,43 @@ def _source(
 ) -> Published:
     """Return the LUNs under these keys."""
     warnings: list[str] = []
-    own, had = before.report, before.had
-    trouble, torn = None, False
+    own = before.report
+    had = before.had
+    trouble = None
+    is_torn = False
     try:
         own = _report(values, key, before, before.report) if key else None
         had = _report(values, expected_key, before, before.had)
     except Malformed as error:
-        trouble, torn = str(error), isinstance(error, Torn)
-    more = _of_key(values, detail_key, lambda value: _detail(value, detail_key, own, before), warnings)
-    if more and own and abs(more.time - own.time) > STALE:
+        trouble = str(error)
+        is_torn = isinstance(error, Torn)
+
+    decoded = _of_key(values, detail_key, lambda value: _detail(value, detail_key, own, before), warnings)
+    if decoded and own and abs(decoded.time - own.time) > STALE:
         warnings.append(f"`{detail_key}` and `{key}` have different times, so problems and names are missing")
-        more, torn = None, True  # after a step of its clock, the node renews one after the other
-    details = more.maps if more else {}
-    lacks_details = bool(more and more.cut and not more.lossless)
+        decoded = None
+        is_torn = True  # after a step of its clock, the node renews one after the other
+    is_torn = is_torn or _is_of_another_report(decoded, own, before)
+    are_details_unusable = decoded is None and detail_key in values
+    details = decoded or _NO_DETAIL
+    are_details_cut = details.cut and not details.lossless
+    invalid = tuple(warnings)
+    if are_details_cut:
+        warnings.append(CUT)
+    has_names = not (are_details_unusable or are_details_cut)
     return Published(
         report=own,
         had=had,
         trouble=trouble,
         trouble_kind="error" if trouble else None,
-        details=before.details if details == before.details else details,
-        details_of=more.report if more else None,
-        cut=more.cut if more else 0,
-        is_cut_lossless=bool(more and more.lossless),
-        warnings=(*warnings, CUT) if lacks_details else tuple(warnings),
-        invalid=tuple(warnings),
-        torn=torn or _is_of_another_report(more, own, before),
-        has_names=(more is not None or detail_key not in values) and not lacks_details,
+        details=before.details if details.maps == before.details else details.maps,
+        details_of=details.report,
+        cut=details.cut,
+        is_cut_lossless=details.lossless,
+        warnings=tuple(warnings),
+        invalid=invalid,
+        torn=is_torn,
+        has_names=has_names,
         # without a readable report they are useless, and their size has no limit
         values={} if trouble else values,
     )
@@ -234,7 +255,9 @@ def _report(values: Mapping[str, bytes], key: str, before: Published, old: Repor
 def _detail(value: bytes, key: str, own: Report | None, before: Published) -> Detail:
     """Return the details. Equal maps are the objects of `before`. Raises Malformed."""
     time = _refreshed_at(value, before.values.get(key)) if before.details else None
-    if time and (not before.cut or (own and before.report and own.maps is before.report.maps)):
+    has_same_maps = own and before.report and own.maps is before.report.maps
+    # details that were cut are completed from the maps of the report
+    if time and (has_same_maps or not before.cut):
         return Detail(time, before.details, before.cut, before.details_of, lossless=before.is_cut_lossless)
     found = detail.decode(value)
     if found.letters and own and found.report == report.fingerprint(own.maps):
