@@ -142,11 +142,7 @@ async def end_with_returns(store: Store, live: Live) -> None:
 
 async def end_returned(store: Store, live: Live) -> None:
     """Take this node out of the file, and others with newer reports."""
-    back = {
-        name: time
-        for name, time in live.files.forgotten.items()
-        if name == store.node or (name in live.view.online and name not in live.view.forgotten)
-    }
+    back = {name: time for name, time in live.files.forgotten.items() if name == store.node or _reports(name, live)}
 
     def change(content: bytes | None) -> bytes | None:
         return forgotten.encode(dict(forgotten.decode(content).items() - back.items()))
@@ -154,3 +150,8 @@ async def end_returned(store: Store, live: Live) -> None:
     if back and live.ready and not live.outage:
         await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
         await live.refresh()
+
+
+def _reports(node: str, live: Live) -> bool:
+    """Return whether a member in the file has a report that is newer than its entry. Raises NoView."""
+    return node in live.view.online and node not in live.view.forgotten

@@ -77,12 +77,12 @@ class Presence:
         trusted = {node for node, is_online in shown.items() if is_online and is_settled}
         self._behind = {node for node, member in members.nodes.items() if member.is_behind} - trusted
         self._is_refused = bool(members.refusal)
-        self._online = {
-            node: None
-            if node in self._behind or (member.online is False and not is_settled and before.get(node) is not False)
-            else member.online
-            for node, member in members.nodes.items()
-        }
+        self._online = {}
+        for node, member in members.nodes.items():
+            has_gone_offline = member.online is False and before.get(node) is not False
+            # it may only have been unable to send its heartbeat
+            is_unknown = node in self._behind or (has_gone_offline and not is_settled)
+            self._online[node] = None if is_unknown else member.online
 
     def away(self, *, is_away: bool) -> None:
         """Record whether the store is away."""
@@ -209,8 +209,11 @@ class Live:
     @property
     def outage(self) -> str | None:
         """Why the store cannot be used now, None if it can."""
-        quorum = None if self._quorate else "the cluster store has no quorum"
-        return (self.trouble and self._failure) or self._unheard or self._refusal or quorum
+        if self.trouble and self._failure:
+            return self._failure
+        if rejection := self._unheard or self._refusal:
+            return rejection
+        return None if self._quorate else "the cluster store has no quorum"
 
     @property
     def damaged(self) -> tuple[str, ...]:

@@ -73,12 +73,15 @@ class NodeValues:
 
     async def write(self, key: str, content: Content | None) -> bool:
         """Write a value, or clear it for None, if it changed or is due again. Return whether the store has it."""
-        now, returns = self._clock(), self._store.clears_return
-        if content is None and key not in self._stored and not returns:
+        now = self._clock()
+        # a value that can return after it was cleared must be cleared again and again
+        is_lasting_clear = content is None and not self._store.clears_return
+        if is_lasting_clear and key not in self._stored:
             self._held[key] = Held(now, None, None)
             return True
-        held, stamp = self._held.pop(key, None), int(self._wall_clock())
-        if held and held.content == content and (held.is_fresh(now, stamp) or (content is None and not returns)):
+        held = self._held.pop(key, None)
+        stamp = int(self._wall_clock())
+        if held and held.content == content and (held.is_fresh(now, stamp) or is_lasting_clear):
             self._held[key] = held
             return True
         value = None if content is None else wire.stamp(content, stamp)

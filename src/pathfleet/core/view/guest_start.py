@@ -5,6 +5,9 @@ A wrong "no" is an outage, so it needs evidence about a LUN that the guest certa
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.fabric.answers import node_lacks
 from pathfleet.core.fabric.answers.messages import Lack
 from pathfleet.core.matrix.matrix import State
@@ -23,23 +26,36 @@ def readiness_for(view: View, node: str, number: str, now: float) -> NodeReadine
         return NodeReadiness(node, "cannot-tell", tuple(Lack("unknown", text) for text in doubts), guest=number)
     guest, needs = arriving
 
-    lacks = {}
-    for wwid in sorted(guest.luns | guest.fixed):
-        cell = view.matrix.cell(wwid, node)
-        if cell is None or cell.state not in (State.OPTIMAL, State.DEGRADED):
-            reason = cell.reason if cell else "not mapped"
-            lacks[wwid] = Lack("lun", f"{node_lacks.luns_text(san, (wwid,))}: {reason}", (wwid,))
-
+    lacks = _unusable_luns(view, node, guest.luns | guest.fixed)
     lost = {wwid for wwid in lacks if _is_lost(view, node, wwid)}
-    if blocking := {wwid for need in needs if need <= lost for wwid in need}:
-        of_node = (problem for problem in view.problems(now) if node in problem.nodes)
-        problems = tuple(problem for problem in of_node if not blocking.isdisjoint(problem.luns))
+    # one LUN of each set is enough
+    blocking = {wwid for alternatives in needs if alternatives <= lost for wwid in alternatives}
+    if blocking:
         reasons = tuple(lacks[wwid] for wwid in sorted(blocking))
+        problems = _problems_about(view, node, blocking, now)
         return NodeReadiness(node, "not-ready", reasons, problems, san.nodes.columns[node].spoke_at, number)
     unsure = [*lacks.values()]
     if guest.is_partial:
         unsure.append(Lack("unknown", "not all its disks can be traced to a LUN"))
     return NodeReadiness(node, "cannot-tell" if unsure else "ready", tuple(unsure), guest=number)
+
+
+def _unusable_luns(view: View, node: str, wwids: Iterable[str]) -> dict[str, Lack]:
+    """Return by WWID why a node is not known to have a usable path to each of these LUNs."""
+    lacks = {}
+    for wwid in sorted(wwids):
+        cell = view.matrix.cell(wwid, node)
+        if cell is None or cell.state not in (State.OPTIMAL, State.DEGRADED):
+            lun = node_lacks.luns_text(view.fabric.san_state, (wwid,))
+            reason = cell.reason if cell else "not mapped"
+            lacks[wwid] = Lack("lun", f"{lun}: {reason}", (wwid,))
+    return lacks
+
+
+def _problems_about(view: View, node: str, wwids: set[str], now: float) -> tuple[Problem, ...]:
+    """Return the problems that name a node and one of these LUNs."""
+    on_node = (problem for problem in view.problems(now) if node in problem.nodes)
+    return tuple(problem for problem in on_node if not wwids.isdisjoint(problem.luns))
 
 
 def _is_lost(view: View, node: str, wwid: str) -> bool:

@@ -74,44 +74,67 @@ def find_guests(view: View, name: str, now: float, *, partly: bool = False) -> F
 
 
 def _status(guest: Located, view: View, now: float) -> GuestStatus:
-    known = [wwid for wwid in sorted(guest.luns) if view.matrix.lun(wwid, int(now))]
-    luns = tuple(lun_status(view, wwid, now, only=guest.node) for wwid in known)
-    column = view.matrix.columns.get(guest.node)
-    is_heard = bool(column and not column.doubt)
-    is_partial = guest.is_partial or bool(guest.untraced) or len(known) < len(guest.luns)
+    reported_wwids = [wwid for wwid in sorted(guest.luns) if view.matrix.lun(wwid, int(now))]
+    luns = tuple(lun_status(view, wwid, now, only=guest.node) for wwid in reported_wwids)
+    is_partial = guest.is_partial or bool(guest.untraced) or len(luns) < len(guest.luns)
     health = guest_health(guest, view)
     moves = view.fabric.destinations([guest.node], only=[guest.name])
-    running = run_state(guest.name, column)
-    stuck_code = CODE_OF_STATE.get(running)
+    running = run_state(guest.name, view.matrix.columns.get(guest.node))
+    problems = list(_problems(guest, running, luns, view, now))
+    advice = (problem for lun in luns for problem in lun.advice)
+
     examined = view.examined(now)
-    problems = [_with_own_action(each, guest, examined) for each in view.problems(now) if each.code == stuck_code]
-    problems += [problem for lun in luns for problem in lun.problems if problem.code != IO_FAILED]
-    own_failures = [failure for failure in open_failures(examined) if is_named(guest, failure)]
-    problems += [problem for problem in view.problems(now) if _may_have_failed_in(problem, guest, examined)]
-    if not is_heard:
-        for problem in view.problems(now):
-            if not guest.luns.isdisjoint(Harmed(problem, examined).silent.luns.get(guest.node, ())):
-                problems.append(problem)
-    unchecked = [failure for failure in own_failures if not failure.is_accepted or running == "unknown"]
     unwritable = [lun.label for lun in luns if _cannot_write(guest, lun, view, now)]
     if any(NodeUser(guest.node, GUEST, guest.name) in Harmed(problem, examined).pool_users for problem in problems):
         unwritable.append("its thin pool")
-    harm = _harm(unchecked, unwritable, int(now))
+    harm = _harm(_unchecked_failures(guest, running, examined), unwritable, int(now))
     return GuestStatus(
-        guest.name,
-        guest.node,
-        guest.state,
-        health,
-        "; ".join((_title(guest, running, health, harm), *_remarks(guest))),
-        luns,
-        _once(problems),
-        _once(problem for lun in luns for problem in lun.advice),
-        moves[0] if moves else None,
-        tuple(destinations.sentences(moves)),
-        tuple(_unknown(guest, running, is_heard=is_heard, is_partial=is_partial)),
+        name=guest.name,
+        node=guest.node,
+        state=guest.state,
+        health=health,
+        title="; ".join((_title(guest, running, health, harm), *_remarks(guest))),
+        luns=luns,
+        problems=_once(problems),
+        advice=_once(advice),
+        destinations=moves[0] if moves else None,
+        elsewhere=tuple(destinations.sentences(moves)),
+        unknown=tuple(_unknown(guest, running, is_heard=_is_heard(guest.node, view), is_partial=is_partial)),
         io_failed=bool(harm) or running in _STUCK,
         run_state=running,
     )
+
+
+def _is_heard(node: str, view: View) -> bool:
+    """Return whether a node has a current report of its LUNs."""
+    column = view.matrix.columns.get(node)
+    return column is not None and not column.doubt
+
+
+def _problems(
+    guest: Located, running: RunState, luns: Iterable[LunStatus], view: View, now: float
+) -> Iterator[Problem]:
+    """Yield the problems of a guest, some of them twice: that it is stuck, those of its LUNs, and its failed I/O."""
+    examined = view.examined(now)
+    all_problems = view.problems(now)
+    for problem in all_problems:
+        if problem.code == CODE_OF_STATE.get(running):
+            yield _with_own_action(problem, guest, examined)
+    for lun in luns:
+        # failed I/O on a LUN can be that of other guests
+        yield from (problem for problem in lun.problems if problem.code != IO_FAILED)
+    yield from (problem for problem in all_problems if _may_have_failed_in(problem, guest, examined))
+    if not _is_heard(guest.node, view):
+        for problem in all_problems:
+            harmed_without_report = Harmed(problem, examined).silent.luns.get(guest.node, ())
+            if not guest.luns.isdisjoint(harmed_without_report):
+                yield problem
+
+
+def _unchecked_failures(guest: Located, running: RunState, examined: Examined) -> list[NodeFailure]:
+    """Return the open failures of a guest's I/O. An accepted one counts until its node knows whether it runs."""
+    own = (failure for failure in open_failures(examined) if is_named(guest, failure))
+    return [failure for failure in own if not failure.is_accepted or running == "unknown"]
 
 
 def _with_own_action(problem: Problem, guest: Located, examined: Examined) -> Problem:

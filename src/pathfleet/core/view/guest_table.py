@@ -151,7 +151,8 @@ def _paths(cells: Mapping[str, Cell], health: State | None) -> tuple[int | None,
     """Return the usable and all paths of the LUN that has the fewest among those in the worst state."""
     if health in (None, State.UNKNOWN, State.MISSING):
         return None, None
-    return min((cell.paths_active or 0, cell.paths_total or 0) for cell in cells.values() if cell.state is health)
+    in_worst_state = (cell for cell in cells.values() if cell.state is health)
+    return min((cell.paths_active or 0, cell.paths_total or 0) for cell in in_worst_state)
 
 
 def _hindrance(guest: Located, cells: Mapping[str, Cell], examined: Examined) -> GuestIo | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -107,57 +107,80 @@ def lun_status(view: View, name: str, now: float, *, only: str | None = None) ->
     lun = view.matrix.lun(name, int(now)) or view.matrix.lun(wwid_named(view, name), int(now))
     if lun is None:
         raise NotFound(_not_found(view, name))
-    found, examined = view.findings(now), replace(view.examined(now), noticed=view.noticed)
+    findings = view.findings(now)
+    examined = replace(view.examined(now), noticed=view.noticed)
     everywhere = _cells(lun, examined)
     cells = {node: cell for node, cell in everywhere.items() if only in (None, node)}
+    absent = tuple(node for node in examined.nodes if node not in everywhere)
+    columns = [examined.columns[node] for node in cells]
     blocked = examined.blocking((node, [lun.wwid]) for node in cells) if examined.blocking else users.Blocked()
-    known, paths = current_users(examined.columns[node] for node in cells), view.fabric.paths(lun.wwid)
-    uses = {node: use_of(lun.wwid, node, examined.evidence_of_use) for node in cells}
-    nodes = tuple(
-        LunOnNode(
-            **asdict(cell),
-            node=node,
-            map=examined.columns[node].name_of(lun.wwid),
-            paths=tuple(
-                replace(each, state="unknown") if cell.state is State.UNKNOWN else each for each in paths.get(node, ())
-            ),
-            users=tuple(_users(view, node, lun.wwid, uses[node])),
-            use=uses[node].state,
-            needs=uses[node].needs,
-            use_reason=texts.reason(uses[node]),
-            users_known=view.fabric.host(node).users is not None
-            and not (examined.columns[node].doubt or users.incomplete([node], known)),
-        )
-        for node, cell in cells.items()
-    )
-    nodes = tuple(_with_hold(node, examined.columns[node.node], lun.wwid, int(now)) for node in nodes)
-    problems, advice = (
-        tuple(each for each in of if _concerns(each, lun, cells, examined) and _is_on(each, lun.wwid, only))
-        for of in (found.problems, found.advice)
-    )
-    ids = {part for node in nodes for each in node.paths for part in (each.fabric, each.controller, *each.switches)}
-    total = harm(problems, examined, lun.wwid)
+    known_users = current_users(columns)
+    without_holds = _on_nodes(view, lun.wwid, cells, known_users, examined)
+    nodes = tuple(_with_hold(cell, examined.columns[cell.node], lun.wwid, int(now)) for cell in without_holds)
+
+    def is_shown(problem: Problem) -> bool:
+        return _concerns(problem, lun, cells, examined) and _is_on(problem, lun.wwid, only)
+
+    problems = tuple(filter(is_shown, findings.problems))
+    harms = harm(problems, examined, lun.wwid)
     fields = asdict(lun)
     fields["nodes"] = nodes
     return LunStatus(
         **fields,
         problems=problems,
-        advice=advice,
-        harm=total,
-        impacts=impacts(problems, total, examined, lun.wwid),
-        other_problems=sum(map(_counts, found.problems)) - sum(map(_counts, problems)),
-        unexamined=tuple(
-            replace(each, nodes=of) for each in found.unexamined if (of := tuple(filter(cells.get, each.nodes)))
-        ),
-        unknown=(*_unknown(nodes, known, examined), *blocked.doubts),
-        names={part: own for part, own in view.fabric.own_names.items() if part in ids},
-        absent=tuple(node for node in examined.nodes if node not in everywhere),
+        advice=tuple(filter(is_shown, findings.advice)),
+        harm=harms,
+        impacts=impacts(problems, harms, examined, lun.wwid),
+        other_problems=sum(map(_counts, findings.problems)) - sum(map(_counts, problems)),
+        unexamined=tuple(_unexamined_on(cells, findings.unexamined)),
+        unknown=(*_unknown(nodes, known_users, examined), *blocked.doubts),
+        names=_names_of_parts(nodes, view.fabric.own_names),
+        absent=absent,
         array_name=view.fabric.array_name(lun.wwid),
         namesakes=namesakes(view, name, lun.wwid) or namesakes(view, lun.known_as, lun.wwid),
         storage=storage_health(view, name, now),
         contents=() if only else objects_on(lun.wwid, examined.columns),
-        contents_unknown=incomplete_nodes(examined.columns[node] for node in cells),
+        contents_unknown=incomplete_nodes(columns),
     )
+
+
+def _on_nodes(
+    view: View, wwid: str, cells: Mapping[str, AgedCell], known_users: Mapping[str, Users], examined: Examined
+) -> Iterator[LunOnNode]:
+    """Yield each cell of a LUN with its map, paths and users."""
+    paths_by_node = view.fabric.paths(wwid)
+    for node, cell in cells.items():
+        column = examined.columns[node]
+        use = use_of(wwid, node, examined.evidence_of_use)
+        paths = paths_by_node.get(node, ())
+        if cell.state is State.UNKNOWN:
+            paths = tuple(replace(path, state="unknown") for path in paths)
+        has_current_users = view.fabric.host(node).users is not None and not column.doubt
+        yield LunOnNode(
+            **asdict(cell),
+            node=node,
+            map=column.name_of(wwid),
+            paths=paths,
+            users=tuple(_users(view, node, wwid, use)),
+            use=use.state,
+            needs=use.needs,
+            use_reason=texts.reason(use),
+            users_known=has_current_users and not users.incomplete([node], known_users),
+        )
+
+
+def _unexamined_on(nodes: Collection[str], unexamined: Iterable[Unchecked]) -> Iterator[Unchecked]:
+    """Yield the checks that did not run on some of these nodes, each with only those nodes."""
+    for check in unexamined:
+        if affected := tuple(node for node in check.nodes if node in nodes):
+            yield replace(check, nodes=affected)
+
+
+def _names_of_parts(nodes: Iterable[LunOnNode], own_names: Mapping[str, str]) -> dict[str, str]:
+    """Return by id the names that admins gave to the fabrics, switches and controllers in the paths of a LUN."""
+    paths = (path for node in nodes for path in node.paths)
+    part_ids = {part_id for path in paths for part_id in (path.fabric, path.controller, *path.switches)}
+    return {part_id: name for part_id, name in own_names.items() if part_id in part_ids}
 
 
 def namesakes(view: View, name: str, wwid: str) -> str | None:
@@ -186,8 +209,11 @@ def _with_hold(cell: LunOnNode, column: Column, wwid: str, now: int) -> LunOnNod
 
 def _is_on(problem: Problem, wwid: str, node: str | None) -> bool:
     """Return whether a problem of a LUN matters on a node. One that sends writes astray does on all."""
-    nodes = [name for cells in problem.cells if wwid in cells.luns for name in cells.nodes] or problem.nodes
-    return node is None or not nodes or node in nodes or problem.code in _ASTRAY
+    if node is None or problem.code in _ASTRAY:
+        return True
+    nodes_with_lun = [name for cells in problem.cells if wwid in cells.luns for name in cells.nodes]
+    nodes = nodes_with_lun or problem.nodes
+    return not nodes or node in nodes
 
 
 def _counts(problem: Problem) -> bool:
@@ -226,15 +252,12 @@ def _not_found(view: View, name: str) -> str:
         view.fabric.named(text)
         return f"{text} is a SAN component, not a LUN: `pathfleet impact {shlex.quote(text)}` shows what needs it"
     hint = typed_names.lun_hint(text, [*view.known_luns(), *view.matrix.labels.items()])
-    silent = listed(typed_names.in_order(node for node, each in columns.items() if each.doubt or each.gap))
-    doubts = silent and f"the LUNs of {silent} are not all known", view.fabric.trouble
-    parts = (
-        f"no node reports a LUN {text!r}{hint}",
-        *doubts,
-        "no known guest has that name",
-        "`pathfleet status --all` lists all LUNs",
-    )
-    return "; ".join(filter(None, parts))
+    clauses = [f"no node reports a LUN {text!r}{hint}"]
+    if unsure := [node for node, column in columns.items() if column.doubt or column.gap]:
+        clauses.append(f"the LUNs of {listed(typed_names.in_order(unsure))} are not all known")
+    if view.fabric.trouble:
+        clauses.append(view.fabric.trouble)
+    return "; ".join((*clauses, "no known guest has that name", "`pathfleet status --all` lists all LUNs"))
 
 
 def _cells(lun: Lun, examined: Examined) -> dict[str, AgedCell]:
@@ -258,22 +281,29 @@ def _users(view: View, node: str, wwid: str, use: Use) -> Iterator[LunUser]:
 
 def _concerns(problem: Problem, lun: Lun, nodes: Collection[str], examined: Examined) -> bool:
     """Return whether a problem names a LUN, or names none and is about the cluster or one of its nodes."""
-    if problem.subject == lun.wwid or any(lun.wwid in each.luns for each in problem.cells):
+    if problem.subject == lun.wwid or any(lun.wwid in cells.luns for cells in problem.cells):
         return True
     if problem.code in STUCK_CODES:
         return False
     if problem.kind == "cause":
-        causes = (each for each in examined.causes if each.id == problem.cause)
-        return any(lun.wwid in (*each.luns, *(disk.wwid for disk in each.disks)) for each in causes)
+        causes = (cause for cause in examined.causes if cause.id == problem.cause)
+        return any(lun.wwid in (*cause.luns, *(disk.wwid for disk in cause.disks)) for cause in causes)
     if problem.kind == "storage":
         return problem.subject in lun.storages or not lun.storages
-    if problem.kind == "lun" or (problem.cells and not problem.cause) or is_of_other_protocol(problem.code, lun.wwid):
+    if _is_about_other_luns(problem, lun):
         return False
-    if problem.code == "array-setting-harmful" and lun.array:
-        requirement = REQUIREMENTS.get(problem.id.removeprefix(f"{problem.code}:"))
-        if requirement and requirement.is_for_another(lun.array):
-            return False
     return not problem.nodes or any(node in nodes for node in problem.nodes)
+
+
+def _is_about_other_luns(problem: Problem, lun: Lun) -> bool:
+    """Return whether a problem that does not name a LUN is limited to others: by name, by protocol or by array."""
+    names_luns = problem.kind == "lun" or (problem.cells and not problem.cause)
+    if names_luns or is_of_other_protocol(problem.code, lun.wwid):
+        return True
+    if problem.code != "array-setting-harmful" or not lun.array:
+        return False
+    requirement = REQUIREMENTS.get(problem.id.removeprefix(f"{problem.code}:"))
+    return requirement is not None and requirement.is_for_another(lun.array)
 
 
 def is_of_other_protocol(code: str, wwid: str) -> bool:

@@ -28,20 +28,30 @@ def summary_of(document: Status, *, skip_known: bool = False) -> Summary:
     """Return the state of the cluster. Muted problems and a rollout count unless `skip_known`, accepted ones never."""
     if not document.nodes:
         return Summary("UNKNOWN", (Mention("no node has reported yet"),), "", _performance(document))
-    found = [each for each in document.problems if each.plugin != "OK" or each.cause or _is_accepted(each)]
+    problems = list(filter(_is_mentioned, document.problems))
     if skip_known:
-        found = [replace(each, plugin="OK") if each.mute or each.code == "rollout" else each for each in found]
-    found = folded(found, with_ids=False)
-    found.sort(key=lambda each: (_WORST_FIRST.index(each.plugin), each.mute is not None))
-    mentions = [_mention(each, document) for each in found[:_SHOWN]]
-    mentions += [Mention(f"and {len(found) - _SHOWN} more")] if found[_SHOWN:] else []
-    state = found[0].plugin if found else "OK"
-    unseen = {node for each in document.unexamined for node in each.nodes}
-    unseen.update(*(each.nodes for each in document.problems if each.code in _WITHOUT_AGENT))
+        problems = [replace(problem, plugin="OK") if _is_known(problem) else problem for problem in problems]
+    problems = folded(problems, with_ids=False)
+    problems.sort(key=lambda problem: (_WORST_FIRST.index(problem.plugin), problem.mute is not None))
+    mentions = [_mention(problem, document) for problem in problems[:_SHOWN]]
+    if len(problems) > _SHOWN:
+        mentions.append(Mention(f"and {len(problems) - _SHOWN} more"))
+    state = problems[0].plugin if problems else "OK"
+    unseen = {node for check in document.unexamined for node in check.nodes}
+    unseen.update(*(problem.nodes for problem in document.problems if problem.code in _WITHOUT_AGENT))
     unexamined = _cut(listed(in_order(unseen))) if state == "OK" else ""
     return Summary(
         state, tuple(mentions or [_all_well(document)]), unexamined, _performance(document, document.problems)
     )
+
+
+def _is_mentioned(problem: Problem) -> bool:
+    """Return whether the summary names a problem. It names causes and accepted ones even if they leave it OK."""
+    return problem.plugin != "OK" or bool(problem.cause) or _is_accepted(problem)
+
+
+def _is_known(problem: Problem) -> bool:
+    return problem.mute is not None or problem.code == "rollout"
 
 
 def _all_well(document: Document) -> Mention:

@@ -161,7 +161,9 @@ class NodeCheck:
 
     def _is_acknowledged(self, loss: AfterReboot, losses: Sequence[AfterReboot]) -> bool:
         """Return whether an admin has acknowledged all advice about a loss. One without advice follows from others."""
-        codes = set(loss.codes) or {code for other in losses if other.node == loss.node for code in other.codes}
+        codes = set(loss.codes)
+        if not codes:
+            codes = {code for other in losses if other.node == loss.node for code in other.codes}
         findings = self._view.findings(self._now)
         advice = [problem for problem in (*findings.problems, *findings.advice) if loss.node in problem.nodes]
         acknowledged = {problem.code for problem in advice if problem.mute}

@@ -119,12 +119,14 @@ def plan(checked: WorkCheck, until: str, *, force: bool) -> ChangePlan:
         question = None
         if force or not checked.obstacles:
             no_change = f"window {same.id} for {same.subject} is open already"
+    dangers = tuple(obstacle.text for obstacle in checked.obstacles if obstacle.answer == "no")
+    unchecked = tuple(obstacle.text for obstacle in checked.obstacles if obstacle.answer != "no")
     return ChangePlan(
         changes=tuple(changes),
         affected=tuple(dict.fromkeys(user.name for user in checked.impact.users)),
         warnings=checked.warnings,
-        dangers=tuple(obstacle.text for obstacle in checked.obstacles if obstacle.answer == "no"),
-        unchecked=tuple(obstacle.text for obstacle in checked.obstacles if obstacle.answer != "no"),
+        dangers=dangers,
+        unchecked=unchecked,
         question=question,
         no_change=no_change,
         identity=checked.impact.components,
