@@ -37,6 +37,7 @@ def missing(layout: Layout, known: Iterable[Layout]) -> Layout:
 
 
 def without(known: Iterable[Layout], connections: Collection[Pair]) -> tuple[Layout, ...]:
-    """Return the layouts without these connections."""
+    """Return the layouts without these connections. None is empty, or a part of another."""
     remainders = dict.fromkeys(layout.difference(connections) for layout in known)
-    return tuple(layout for layout in remainders if layout and not any(layout < other for other in remainders))
+    remainders.pop(frozenset(), None)
+    return tuple(layout for layout in remainders if not any(layout < other for other in remainders))

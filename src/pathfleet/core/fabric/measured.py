@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -50,23 +50,25 @@ class Measured(Struct, frozen=True):
         pairs = [(near, portal_of(far)) for near, far in places]
         pauses = [self.pauses.get(pair) for pair in pairs]
         waiting = sorted(self.stalled_luns)[:_WAITING]
+        unanswered = sorted(self.unanswered.difference(waiting))[: _WAITING - len(waiting)]
+        impaired = [verdict for place, pair in enumerate(pairs) for verdict in self._impaired(place, pair)]
         fields = {
-            "impaired": [each for place, pair in enumerate(pairs) for each in self._impaired(place, pair)],
-            "even": [place for place, pair in enumerate(pairs) if pair in self.even],
+            "impaired": impaired,
+            "even": _places(self.even, pairs),
             "pauses": pauses if {*pauses} - {None} else [],
-            "stalled": [place for place, pair in enumerate(pairs) if pair in self.stalled],
+            "stalled": _places(self.stalled, pairs),
             "waiting": marks(waiting),
-            "unanswered": marks(sorted(self.unanswered.difference(waiting))[: _WAITING - len(waiting)]),
-            "silent": [place for place, pair in enumerate(pairs) if pair in self.silent],
+            "unanswered": marks(unanswered),
+            "silent": _places(self.silent, pairs),
             "stuck": [*self._stuck(pairs)],
-            "resumed": [(place, self.resumed[pair]) for place, pair in enumerate(pairs) if pair in self.resumed],
+            "resumed": [(place, self.resumed[pairs[place]]) for place in _places(self.resumed, pairs)],
         }
-        return {name: each for name, each in fields.items() if each}
+        return {name: value for name, value in fields.items() if value}
 
     def _stuck(self, pairs: Sequence[Pair]) -> Iterator[StuckLun]:
         for wwid, connections in sorted(self.stuck.items()):
-            if over := tuple(place for place, pair in enumerate(pairs) if pair in connections):
-                yield StuckLun(wwid, over)
+            if over := _places(connections, pairs):
+                yield StuckLun(wwid, tuple(over))
 
     def _impaired(self, place: int, pair: Pair) -> Iterator[Impaired]:
         if pair in self.slow:
@@ -75,6 +77,11 @@ class Measured(Struct, frozen=True):
             if port in self.lossy:
                 since, counter = self.lossy[port]
                 yield Impaired(place, since, counter=counter, at_target=port == pair[1])
+
+
+def _places(connections: Container[Pair], pairs: Sequence[Pair]) -> list[int]:
+    """Return the places of some connections among all `pairs` of a report."""
+    return [place for place, pair in enumerate(pairs) if pair in connections]
 
 
 UNMEASURED = Measured()

@@ -147,16 +147,15 @@ class Observation(Struct, frozen=True):
 
     def failing(self) -> dict[Pair, bool]:
         """Return the connections that carry nothing, and whether the initiator port of each has lost its link."""
-        works: dict[Pair, bool] = {}
-        for paths in self.luns.values() if UNTOLD in self.states.values() else ():
-            for pair, letter in paths.items():
-                works[pair] = works.get(pair) or letter in USABLE
-        return {
-            pair: unlinked
-            for pair, state in self.states.items()
-            if (unlinked := self.known.initiators[pair[0]].link == DOWN)
-            or not (works.get(pair, True) if state == UNTOLD else state == UP)
-        }
+        # without the state of its session, only the paths of a connection show a failure
+        with_only_failed_paths = self.without_usable_path() if UNTOLD in self.states.values() else set()
+        failing = {}
+        for pair, state in self.states.items():
+            is_unlinked = self.known.initiators[pair[0]].link == DOWN
+            is_down = pair in with_only_failed_paths if state == UNTOLD else state != UP
+            if is_unlinked or is_down:
+                failing[pair] = is_unlinked
+        return failing
 
     def without_usable_path(self) -> set[Pair]:
         """Return the connections whose paths have all failed, whatever the state of their session."""
@@ -206,17 +205,20 @@ class Observation(Struct, frozen=True):
         return {**({"watched": log.watched} if log else {}), **{key: each for key, each in lists.items() if each}}
 
     def _content(self, pairs: list[Pair], returned: Collection[Pair | str], limit: int, log: Log | None) -> Content:
-        initiators, targets = ([*dict.fromkeys(pair[end] for pair in pairs)] for end in (0, 1))
+        initiators = list(dict.fromkeys(initiator for initiator, _ in pairs))
+        targets = list(dict.fromkeys(target for _, target in pairs))
+        nexuses = [(initiators.index(pair[0]), targets.index(pair[1]), self.states[pair]) for pair in pairs]
+        places = {pair: place for place, pair in enumerate(pairs)}
         luns = by_object(lambda letters: _path_pattern(letters, pairs, returned), self.luns)
         back = {wwid: letters for wwid, letters in self.luns.items() if wwid in returned} if returned else {}
         luns |= by_object(lambda letters: _path_pattern(letters, pairs, letters), back)
         return report.content(
             [self.known.initiators[name] for name in initiators],
             [self.known.targets[name] for name in targets],
-            [(initiators.index(pair[0]), targets.index(pair[1]), self.states[pair]) for pair in pairs],
+            nexuses,
             luns,
             limit=limit,
-            further=self._further({pair: place for place, pair in enumerate(pairs)}, log) | self._last(pairs, limit),
+            further=self._further(places, log) | self._last(pairs, limit),
         )
 
     def _last(self, pairs: list[Pair], limit: int) -> Content:
@@ -314,7 +316,8 @@ def _known(
 
 def _with_lost_members(bond: Initiator, before: Initiator) -> Initiator:
     """Return a bond with the members marked that have lost their link. One that never had a cable is no loss."""
-    had_link = {member.name for member in before.physical or () if member.link == UP or member.lost}
+    former_members = before.physical or ()
+    had_link = {member.name for member in former_members if member.link == UP or member.lost}
     members = (replace(member, lost=member.link != UP and member.name in had_link) for member in bond.physical or ())
     return replace(bond, physical=tuple(members))
 
@@ -338,11 +341,11 @@ def _followed(now: Initiator, before: Initiator) -> Initiator:
 
 def _completed(now: AnyPort, before: AnyPort) -> AnyPort:
     """Return a port whose unreadable attributes have their last value, except the link."""
-    lacking = {
-        field: getattr(before, field)
-        for field in now.__struct_fields__
-        if field != "link" and getattr(now, field) is None and getattr(before, field) is not None
-    }
+    lacking = {}
+    for field in now.__struct_fields__:
+        is_unreadable = field != "link" and getattr(now, field) is None
+        if is_unreadable and (last_value := getattr(before, field)) is not None:
+            lacking[field] = last_value
     return replace(now, **lacking) if lacking else now
 
 
@@ -481,11 +484,12 @@ def returned(
 ) -> dict[Pair | str, float]:
     """Return the connections and LUNs that began to work recently, each with the time. `old` and `new` work."""
     times = before if new is old else {**before, **dict.fromkeys(new - old, now)}
-    return {
-        each: at
-        for each, at in times.items()
-        if each in new and abs(now - at) < (_SCAN_SECONDS if each in diskless else _RETURN_SECONDS)
-    }
+    recent = {}
+    for subject, time in times.items():
+        limit_seconds = _SCAN_SECONDS if subject in diskless else _RETURN_SECONDS
+        if subject in new and abs(now - time) < limit_seconds:
+            recent[subject] = time
+    return recent
 
 
 def diskless(luns: Iterable[Mapping[Pair, str]]) -> set[Pair]:
@@ -539,13 +543,10 @@ def memory(known: Known, outages: tuple[Entry, ...] = (), unmapped: tuple[Unmapp
 def remembered(kept: Memory) -> Known:
     """Return the ports and connections from the state file."""
     portals = Portals(sorted(port.name for port in kept.targets))
-    return Known(
-        {port.name: port for port in kept.initiators},
-        {port.name: port for port in kept.targets if portals.name(port.name) == port.name},
-        {
-            wwid: pairs
-            for of, wwids in kept.luns
-            for pairs in [frozenset((near, portals.name(far)) for near, far in of)]
-            for wwid in wwids
-        },
-    )
+    initiators = {port.name: port for port in kept.initiators}
+    targets = {port.name: port for port in kept.targets if portals.name(port.name) == port.name}
+    luns: dict[str, frozenset[Pair]] = {}
+    for stored_pairs, wwids in kept.luns:
+        pairs = frozenset((initiator, portals.name(target)) for initiator, target in stored_pairs)
+        luns |= dict.fromkeys(wwids, pairs)
+    return Known(initiators, targets, luns)

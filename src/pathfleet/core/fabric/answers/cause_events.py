@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -176,19 +176,27 @@ def failed_luns(entry: CauseEntry, cause: Cause | None, san: SanState, now: floa
         if log is None:
             yield Failure(node, "")
             continue
-        by_lun = defaultdict[str, list[Event]](list)
         since = reasons.since if san.has_agents else reasons.since_or_offline
-        for event in since(log.events, _earliest_answer(entry, log, san, now)):
-            if not (cause and event.target) or portal_of(event.target) in portals[node]:
-                for wwid in event.luns:
-                    by_lun[wwid].append(event)
+        events = since(log.events, _earliest_answer(entry, log, san, now))
+        by_lun = _events_by_lun(events, portals[node] if cause else None)
         luns = [wwid for cells in entry.cells if node in cells.nodes for wwid in cells.luns]
         # an agent names only a few of the LUNs whose disks the kernel has set offline together
         offlined = (event for wwid in luns for event in by_lun[wwid] if reasons.has_set_offline(event))
-        for_all = next((event for event in offlined if event.luns[1:]), None)
+        for_all = next((event for event in offlined if len(event.luns) > 1), None)
         for wwid in luns:
             unknown_answer = next((event for event in by_lun[wwid] if event.kind == "other-answer"), None)
             yield Failure(node, wwid, reasons.lun_reason(by_lun[wwid]) or for_all, unknown_answer)
+
+
+def _events_by_lun(events: Iterable[Event], portals: Collection[str] | None) -> defaultdict[str, list[Event]]:
+    """Return the events by WWID, without those at other target ports than `portals`. None stands for any port."""
+    by_lun = defaultdict[str, list[Event]](list)
+    for event in events:
+        if portals is not None and event.target and portal_of(event.target) not in portals:
+            continue
+        for wwid in event.luns:
+            by_lun[wwid].append(event)
+    return by_lun
 
 
 def _earliest_answer(entry: CauseEntry, log: NodeLog, san: SanState, now: float) -> float | None:

@@ -49,34 +49,42 @@ def with_reason(entry: CauseEntry, cause: Cause | None, san: SanState, names: Na
         failures = list(failed_connections(cause, san, now))
     else:
         failures = list(failed_luns(entry, cause, san, now))
+    return _reworded(entry, cause, failures, san, names)
+
+
+def _reworded(
+    entry: CauseEntry, cause: Cause | None, failures: Sequence[Failure], san: SanState, names: Names
+) -> CauseEntry:
+    """Return an entry with the events of its failures, and with a title and steps by the reasons among these."""
     groups = _grouped(failures)
     entry = replace(entry, events=_events(groups, failures))
     is_explained = all(failure.reason for failure in failures) and entry.kind != LOGIN
+    has_one_reason = is_explained and len(groups) == 1
     if cause and cause.access:
-        if not is_explained or len(groups) != 1:
+        if not has_one_reason:
             return entry
         # either can be outdated: the kernel keeps the last ALUA state of a LUN that fails, and the state has no time
         return replace(entry, title=f"{entry.title}; by the log, {reasons.clause(groups[0].reason)}")
-    # the usual steps are those for an unmapped LUN, and no log tells whether replaced paths left on purpose
-    if all(group.reason.kind == UNMAPPED for group in groups) or (cause and remedies.is_replaced(cause, san.graph)):
-        return entry
+    if all(group.reason.kind == UNMAPPED for group in groups):
+        return entry  # the usual steps are those for an unmapped LUN
+    if cause and remedies.is_replaced(cause, san.graph):
+        return entry  # no log shows whether replaced paths left on purpose
 
-    if is_explained and len(groups) == 1:
+    if has_one_reason:
         entry = replace(entry, title=_title(entry, cause, groups[0], san, names), down="")
         steps = list(_steps(groups[0], san))
     else:
         steps = []
         for group in groups[:_MOST_REASONS]:
             steps += [f"{_where(group, entry, san, names)}, {reasons.clause(group.reason)}.", *_steps(group, san)]
+    best = groups[0].reason
     if not is_explained:
-        steps.append(f"For the rest: {entry.remedy}")
-    elif cause and cause.kind not in LUN_KINDS:
+        return replace(entry, remedy=" ".join((*steps, f"For the rest: {entry.remedy}")), reason=best.kind)
+    if cause and cause.kind not in LUN_KINDS:
         quicker_way = remedies.rescan_empty_paths(cause, san.graph) if entry.lost else ()
         steps = [*quicker_way, *steps, *remedies.after_reason(cause, san.graph, names)]
         steps += remedies.port_address(cause.part, san.graph, names)
-    best = groups[0].reason
-    action = reasons.words_for(best).action if is_explained else entry.action
-    return replace(entry, remedy=" ".join(steps), action=action, reason=best.kind)
+    return replace(entry, remedy=" ".join(steps), action=reasons.words_for(best).action, reason=best.kind)
 
 
 def _without_other_failures(cause: Cause, san: SanState, now: float) -> Cause:

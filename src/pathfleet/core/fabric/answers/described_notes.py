@@ -118,4 +118,6 @@ def absent(graph: Graph, file: Description, luns: typed_names.LunNames) -> Itera
 
 
 def _ids(file: Description) -> list[str]:
-    return [*(file.names or ()), *(file.on_demand or ()), *(part for group in file.joined or () for part in group)]
+    """Return the ids of all components that a file names, lists as on demand, or joins."""
+    joined = (part for group in file.joined or () for part in group)
+    return [*(file.names or ()), *(file.on_demand or ()), *joined]

@@ -93,13 +93,16 @@ def destinations(
 
 def _entry(guest: Located, reasons: Mapping[str, str]) -> Destinations:
     """Return the destinations of a guest, given the reason against each other node."""
+    nodes_by_ability: dict[bool | None, list[str]] = {True: [], False: [], None: []}
+    for node, reason in reasons.items():
+        nodes_by_ability[_REASONS[reason].is_able].append(node)
     return Destinations(
         guest.name,
         guest.node,
         guest.state,
-        able=tuple(node for node, reason in reasons.items() if _REASONS[reason].is_able is True),
-        unable=tuple(node for node, reason in reasons.items() if _REASONS[reason].is_able is False),
-        unknown=tuple(node for node, reason in reasons.items() if _REASONS[reason].is_able is None),
+        able=tuple(nodes_by_ability[True]),
+        unable=tuple(nodes_by_ability[False]),
+        unknown=tuple(nodes_by_ability[None]),
         reasons={node: reason for node, reason in reasons.items() if reason},
     )
 

@@ -89,11 +89,12 @@ class Summarizer(Struct, frozen=True):
     def _statements(self) -> _Statements:
         """Return all that must appear in either the summary or the cautions."""
         doubts = [f"on {listed(doubt.nodes)}, {doubt.reason}" for doubt in self.impact.doubts]
+        unplanned_causes = [cause for cause in self.causes_to_repair if cause.maintenance is None]
         return _Statements(
             harms=list(self._harms()),
             users_to_stop=self._user_names(self.impact.leaving, with_volume_groups=False),
             doubts=[*self.unknown_node_reasons, *doubts],
-            repairs=[cause for cause in self.causes_to_repair if cause.maintenance is None],
+            repairs=unplanned_causes,
             limits=[limit for limit in self.impact.limits if limit != NOT_CHECKED],
         )
 

@@ -64,7 +64,9 @@ class Cause(Struct, frozen=True):
 
 def shows_only_sessions(cause: Cause, graph: Graph) -> bool:
     """Return whether sessions over IP fail or flap, while nothing shows a lost link or a part that is down."""
-    if cause.luns or cause.hangs or cause.slowness or not cause.through or cause.through & graph.unlinked:
+    if cause.luns or cause.hangs or cause.slowness:
+        return False
+    if not cause.through or cause.through & graph.unlinked:
         return False
     if cause.state == "unsteady":
         if cause.flapping is None:  # marginal paths
@@ -219,12 +221,12 @@ def _marginal_causes(graph: Graph, flapping_parts: Sequence[Flapping]) -> Iterat
     unexplained = unsteady & ~union(flaps.through for flaps in flapping_parts)
 
     excluded_ids = {flaps.blame.part.id for flaps in flapping_parts} | {DIRECT_CABLES}
-    # one steady connection clears a part
-    candidates = [
-        suspect(part, part.through & unsteady)
-        for part in graph.parts.values()
-        if part.through & unexplained and not part.through & steady and part.id not in excluded_ids
-    ]
+    candidates = []
+    for part in graph.parts.values():
+        if not part.through & unexplained or part.id in excluded_ids:
+            continue
+        if not part.through & steady:  # one steady connection clears a part
+            candidates.append(suspect(part, part.through & unsteady))
     for culprit, alternatives in explained(unexplained, candidates):
         yield _part_cause(Mode.UNSTEADY, "unsteady", culprit.part, culprit.covers, alternatives)
 

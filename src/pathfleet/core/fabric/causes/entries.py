@@ -95,6 +95,7 @@ def _entry(cause: Cause, affected: Affected, seen: Seen, graph: Graph, names: Na
     if cause.part and not remedies.session_action(cause, graph):
         steps += remedies.locate_cable(cause.part, graph, names)
     steps += remedies.port_address(cause.part, graph, names)
+    own_name = names.own.get(cause.part.id) if cause.part and not cause.luns else None
     return CauseEntry(
         id=cause.id,
         kind=cause.kind,
@@ -112,7 +113,7 @@ def _entry(cause: Cause, affected: Affected, seen: Seen, graph: Graph, names: Na
         cells=affected.cells,
         disks=affected.disks,
         losses=cause.flapping.losses if cause.flapping else (),
-        name=names.own.get(cause.part.id) if cause.part and not cause.luns else None,
+        name=own_name,
         evidence=effect,
         lost=texts.no_path_clause(affected, names),
         action=remedies.special_action(cause, graph),

@@ -92,11 +92,12 @@ def _slow_suspects(graph: Graph, slow: ConnectionSet, lossy_ports: Container[str
 def _slowness(graph: Graph, verdicts: Sequence[Impaired]) -> Slowness:
     """Return the summary of the verdicts on one part, with their median factor."""
     factors = sorted(verdict.factor for verdict in verdicts if verdict.factor)
+    counters = {verdict.counter for verdict in verdicts if verdict.counter}
     return Slowness(
         nodes=tuple(in_order({graph.connections[verdict.over].node for verdict in verdicts})),
         since=min(verdict.since for verdict in verdicts),
         factor=factors[len(factors) // 2] if factors else None,
-        counters=tuple(sorted({verdict.counter for verdict in verdicts if verdict.counter})),
+        counters=tuple(sorted(counters)),
     )
 
 

@@ -55,6 +55,7 @@ def impact(graph: Graph, parts: Sequence[Part], causes: Iterable[Cause] = (), un
     losses = find_losses(removal)
     answer = _decide(removal, losses)
     is_returning = answer == "no" and _are_paths_returning(removal, losses)
+    repair_first = tuple(cause.id for cause in causes if _would_repair_help(cause, removal, losses))
     return Impact(
         components=tuple(part.id for part in parts),
         answer=answer,
@@ -67,7 +68,7 @@ def impact(graph: Graph, parts: Sequence[Part], causes: Iterable[Cause] = (), un
         reduced=losses.merged("reduced"),
         leaving=losses.merged("leaving"),
         disks=tuple(losses.lost_disks),
-        repair_first=tuple(cause.id for cause in causes if _would_repair_help(cause, removal, losses)),
+        repair_first=repair_first,
         unknown=removal.unknown_nodes,
         already_down=removal.already_down,
         doubts=reasons.doubts(removal, losses),

@@ -101,6 +101,8 @@ def closed(window: Window, now: int, author: str | None, *, abandoned: bool = Fa
     taken_out_indexes = set(members(int(window.taken, 16)))
     kept = tuple(ends for stored_index, ends in enumerate(window.connections) if stored_index in taken_out_indexes)
     all_kept = (1 << len(kept)) - 1
+    ended_outages = tuple(replace(outage, end=outage.end or now) for outage in window.outages)
+    ended_losses = tuple(replace(loss, end=loss.end or now) for loss in window.harmless_losses)
     return replace(
         window,
         ended=now,
@@ -115,8 +117,8 @@ def closed(window: Window, now: int, author: str | None, *, abandoned: bool = Fa
         boots=(),
         unnamed=(),
         up="0",
-        outages=tuple(replace(outage, end=outage.end or now) for outage in window.outages),
-        harmless_losses=tuple(replace(loss, end=loss.end or now) for loss in window.harmless_losses),
+        outages=ended_outages,
+        harmless_losses=ended_losses,
     )
 
 

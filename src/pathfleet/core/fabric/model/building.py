@@ -199,7 +199,8 @@ def _measurements(reported: ReportedConnections, groups: Iterable[LunGroup], sta
     with_known_paths = connections if reports_all_luns else union(group.paths for group in groups)
     valid_verdicts = [verdict for verdict in verdicts if verdict.counter or with_known_paths & (1 << verdict.over)]
     as_fast_as_siblings = set_of(report.even) << start
-    waiting = set(split(report.waiting))
+    waiting_marks = set(split(report.waiting))
+    waiting_disks = tuple((reported.node, disk.device) for disk in report.bare if mark(disk.device) in waiting_marks)
     return _Measurements(
         current=connections,
         impaired=tuple(valid_verdicts),
@@ -209,7 +210,7 @@ def _measurements(reported: ReportedConnections, groups: Iterable[LunGroup], sta
         silent=set_of(report.silent) << start,
         stuck=tuple((lun.wwid, set_of(lun.over) << start) for lun in report.stuck if lun.wwid in reported.stalled),
         pauses=tuple(enumerate(report.pauses, start)),
-        waiting_disks=tuple((reported.node, disk.device) for disk in report.bare if mark(disk.device) in waiting),
+        waiting_disks=waiting_disks,
         resumed=tuple((start + place, age) for place, age in report.resumed),
         replaced=set_of(report.replaced) << start,
     )

@@ -209,7 +209,10 @@ def short_port_name(port_id: str, graph: Graph, names: Names) -> str:
 
 def device_of(port: Initiator) -> str | None:
     """Return the SCSI host or the network interfaces of a port, such as `host2` or `ens1+ens2`."""
-    return port.host or "+".join(interface.name for interface in port.physical or () if interface.name) or None
+    if port.host:
+        return port.host
+    interfaces = [interface.name for interface in port.physical or () if interface.name]
+    return "+".join(interfaces) or None
 
 
 def connection_ends(connection: Part, graph: Graph, names: Names) -> tuple[str, str]:

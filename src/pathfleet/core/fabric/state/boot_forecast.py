@@ -21,7 +21,6 @@ from pathfleet.core.facts.boot.facts import (
     FSTAB,
     INITRAMFS,
     ISCSI,
-    NETWORKS,
     RECORDS,
     UNITS,
     BootFacts,
@@ -179,29 +178,43 @@ def _luns(
     """Predict the paths and the map of each LUN, and number their new `faults`."""
     from pathfleet.core.fabric.state.boot_logins import Logins  # noqa: PLC0415 - `status` only prints
 
-    logins, maps = Logins(boot, facts.node, storages), Maps(facts, allowlist)
+    logins = Logins(boot, facts.node, storages)
+    maps = Maps(facts, allowlist)
     fates = [*map(logins.paths, boot.sessions)]
     alike = defaultdict[Outcome, list[str]](list)
-    late, unmapped = set[str](), set[str]()
+    late = set[str]()
+    unmapped = set[str]()
     for group in boot.luns:
         indexes = [index for index in group.sessions if 0 <= index < len(fates)]
-        sessions, paths = [boot.sessions[index] for index in indexes], [fates[index] for index in indexes]
-        if sessions and all(each.transport in NETWORKS and not logins.is_early(each) for each in sessions):
+        sessions = [boot.sessions[index] for index in indexes]
+        paths = [fates[index] for index in indexes]
+        if logins.are_all_late(sessions):
             late.update(group.wwids)
-        targets, possible = [*map(_port, sessions)], sum(each.returns is not False for each in paths)
+        targets = [*map(_port, sessions)]
+        possible_paths = sum(path.returns is not False for path in paths) or len(paths)
         outcomes: dict[Fate, Outcome] = {}
-        for wwid in (each for each in group.wwids if not demand.covers(facts.node, each, targets)):
-            map_ = maps.fate(wwid, possible or len(paths)) if group.mapped else Fate(True)
+        for wwid in group.wwids:
+            if demand.covers(facts.node, wwid, targets):
+                continue  # a LUN on demand need not return
+            map_ = _for_any_lun(maps.fate(wwid, possible_paths)) if group.mapped else Fate(True)
             if map_.returns is False:
                 unmapped.add(wwid)
-                # one fault for all LUNs that `wwids` lacks
-                map_ = Fate(False, tuple(replace(of, name="") if of.kind == "wwids" else of for of in map_.faults))
             if map_ not in outcomes:
                 outcomes[map_] = _outcome(paths, map_, faults)
             if outcomes[map_].back < len(paths) or not map_.returns:
                 alike[outcomes[map_]].append(wwid)
-    mapped = {wwid for group in boot.luns if group.mapped for wwid in group.wwids} if boot.mounts else set()
-    return _Luns(alike, late, unmapped, mapped)
+    return _Luns(alike, late, unmapped, _mapped_luns(boot) if boot.mounts else set())
+
+
+def _for_any_lun(map_: Fate) -> Fate:
+    """Return the fate of a map without its WWID, so that all LUNs that `wwids` lacks share one fault."""
+    if map_.returns is not False:
+        return map_
+    return Fate(False, tuple(replace(fault, name="") if fault.kind == "wwids" else fault for fault in map_.faults))
+
+
+def _mapped_luns(boot: BootFacts) -> set[str]:
+    return {wwid for group in boot.luns if group.mapped for wwid in group.wwids}
 
 
 def _port(session: Session) -> str:
@@ -211,23 +224,25 @@ def _port(session: Session) -> str:
 
 def _outcome(paths: Sequence[Fate], map_: Fate, faults: dict[Fault, int]) -> Outcome:
     """Return the outcome of LUNs without their marks, and number their new `faults`."""
-    doubts = dict.fromkeys(each.doubt for each in (*paths, map_) if each.doubt)
+    doubts = dict.fromkeys(fate.doubt for fate in (*paths, map_) if fate.doubt)
+    own_faults = (fault for fate in (map_, *paths) for fault in fate.faults)
+    returning = [path.returns for path in paths]
     return Outcome(
-        "",
-        len(paths),
-        sum(each.returns is True for each in paths),
-        sum(each.returns is None for each in paths),
-        map_.returns,
-        _numbered((fault for each in (map_, *paths) for fault in each.faults), faults),
-        shortened("; ".join(doubts), TEXT_LIMIT),
+        luns="",
+        paths=len(paths),
+        back=returning.count(True),
+        unknown=returning.count(None),
+        map=map_.returns,
+        faults=_numbered(own_faults, faults),
+        doubt=shortened("; ".join(doubts), TEXT_LIMIT),
     )
 
 
-def _numbered(found: Iterable[Fault], faults: dict[Fault, int]) -> tuple[int, ...]:
+def _numbered(new: Iterable[Fault], faults: dict[Fault, int]) -> tuple[int, ...]:
     """Return the numbers of faults, and give new ones the next as long as their code has room."""
     numbers = set()
-    for fault in found:
-        if fault in faults or sum(each.code == fault.code for each in faults) < MOST_FAULTS:
+    for fault in new:
+        if fault in faults or sum(known.code == fault.code for known in faults) < MOST_FAULTS:
             numbers.add(faults.setdefault(fault, len(faults)))
     return tuple(sorted(numbers))
 

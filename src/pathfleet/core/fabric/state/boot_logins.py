@@ -42,8 +42,8 @@ class Logins:
     def __init__(self, boot: BootFacts, node: str = "", storages: Storages | None = None) -> None:
         self._boot = boot
         every = storages.storages.values() if storages else ()
-        active = [each for each in every if not each.disabled and (each.nodes is None or node in each.nodes)]
-        self._stored = [each for each in active if each.kind in (ISCSI, "nvmeof")]
+        active = [storage for storage in every if storage.serves(node)]
+        self._stored = [storage for storage in active if storage.kind in (ISCSI, "nvmeof")]
         # each login to a storage begins with a discovery, which also finds the array's other targets
         self._record_source = ISCSID_CONF if any(storage.kind == ISCSI for storage in active) else ""
         plugins = (Owner(f"the plug-in of storage {each.id}") for each in active if each.is_plugin)
@@ -64,20 +64,33 @@ class Logins:
             return units.nvme_fc(self._boot)
         if session.transport not in NETWORKS or not session.address:
             return Fate(None, doubt="it is not known how the node connects")
+        return self._by_own_units(session)
+
+    def _by_own_units(self, session: Session) -> Fate:
+        """Return whether the units of open-iscsi or nvme-cli open a session, with a doubt if another program may."""
         is_iscsi = session.transport == ISCSI
-        own = self._of_record(session) if is_iscsi else self._of_entry(session)
-        unit = units.iscsi(self._boot) if is_iscsi else units.nvme(self._boot)
-        faults = (*own.faults, *unit.faults)
-        if own.returns and unit.returns:
+        by_files = self._of_record(session) if is_iscsi else self._of_entry(session)
+        by_unit = units.iscsi(self._boot) if is_iscsi else units.nvme(self._boot)
+        if by_files.returns and by_unit.returns:
             return _RETURNS
-        owner = next((each for each in self._owners if each.may_open(session)), None)
-        # a program treats all portals of a target alike
-        is_mixed = own.faults and is_iscsi and any(of.startup == "automatic" for of in self._records[session.target])
-        if owner and (owner.early or owner == units.PROXMOX or not is_mixed):
+        if owner := self._possible_owner(session, by_files):
             return Fate(None, doubt=f"{owner.name} may connect it")
-        if own.returns is None and not (unit.faults and (RECORDS if is_iscsi else ENTRIES) in self._boot.unread):
-            return own
-        return Fate(False, faults) if faults else unit
+        are_files_unread = (RECORDS if is_iscsi else ENTRIES) in self._boot.unread
+        if by_files.returns is None and not (are_files_unread and by_unit.faults):  # a unit that is off reads no files
+            return by_files
+        faults = (*by_files.faults, *by_unit.faults)
+        return Fate(False, faults) if faults else by_unit
+
+    def _possible_owner(self, session: Session, by_files: Fate) -> Owner | None:
+        """Return the program that may open a session for which the node's own units do not suffice."""
+        owner = next((owner for owner in self._owners if owner.may_open(session)), None)
+        if owner is None or owner.early or owner == units.PROXMOX:
+            return owner
+        if by_files.faults and session.transport == ISCSI:
+            # a program treats all portals of a target alike, so a mix of records is not its work
+            is_mixed = any(record.startup == "automatic" for record in self._records[session.target])
+            return None if is_mixed else owner
+        return owner
 
     def paths(self, session: Session) -> Fate:
         """Return whether the node opens a session and finds its LUNs. Proxmox VE rescans those of its storages."""
@@ -90,6 +103,11 @@ class Logins:
         if scanners or login.returns is None or any(record.scans for record in records):
             return login & Fate(None, doubt=f"node.session.scan is manual, but {(*scanners, 'a login')[0]} may scan")
         return login & Fate(False, (self._fault("manual-scan", records[0]),))
+
+    def are_all_late(self, sessions: Sequence[Session]) -> bool:
+        """Return whether there are sessions, and each of them appears only after the network is up."""
+        is_late = (session.transport in NETWORKS and not self.is_early(session) for session in sessions)
+        return bool(sessions) and all(is_late)
 
     def is_early(self, session: Session) -> bool:
         """Return whether a session may exist before the root file system is mounted."""

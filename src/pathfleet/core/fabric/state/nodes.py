@@ -144,12 +144,13 @@ def _updated_node(before: _Node | None, column: Column, now: float) -> _Node:
 
     reported = _reported_connections(column, last_reported, is_current=is_current)
     has_paths = reported is not None and reported.wwids is not None
+    is_known = is_current and has_paths and column.doubt is None
     last_users = None if column.proxmox_reports else reports.of_running_agent(column)
     active = reports.without_leftovers(last_users) if last_users else None
     return _Node(
         column=column,
         reported=reported,
-        is_known=is_current and has_paths and column.doubt is None,
+        is_known=is_known,
         clock_offset=_clock_offset(before, column, now) if before else 0,
         host=_host(column, last_users),
         current_users=active if reports.is_current(column) else None,
