@@ -29,6 +29,7 @@ class Entry(Struct, frozen=True, omit_defaults=True):
     start: int
     end: int | None = None
     unlinked: bool = False
+    #: The agent did not see its start, or the host itself had closed the connections.
     found: bool = False
     by_host: bool = False
 

@@ -58,6 +58,7 @@ class Source(Struct, frozen=True):
     """
 
     maps: Mapping[str, MapReport]
+    #: The LUNs that the node had. Those that are not in `maps` are lost.
     had: Mapping[str, MapReport]
     details: Mapping[str, MapDetail]
     doubt: str | None

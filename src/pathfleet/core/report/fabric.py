@@ -161,6 +161,7 @@ class Outage(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     `by_host`: the host itself closed them. At its end such an outage is also `found`.
     """
 
+    #: The places of the connections in `nexuses`.
     over: tuple[_Place, ...]
     start: Time
     end: Time | None = None
@@ -197,6 +198,7 @@ class Omission(Struct, frozen=True, omit_defaults=True):
 class Impaired(Struct, frozen=True, omit_defaults=True):
     """A connection that is `factor` times slower than its siblings, or has a port whose error `counter` grows."""
 
+    #: The place of the connection in `nexuses`.
     over: _Place
     since: Time
     factor: Count = 0

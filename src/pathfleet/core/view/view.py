@@ -51,7 +51,7 @@ Change = MatrixChange | ProblemsChange
 class View:
     """A cluster. Give it what changed with `take`, `take_files`, `online` and `source`, then call `update`.
 
-    It changes in place, as its `matrix` and `fabric` do, because building them again takes 30 times as long in a large
+    It changes in place, as its `matrix` and `fabric` do, because building them again is too slow for a large
     cluster. To update it while others read it, update a `copy`.
 
     `online` has all members, each with None if its state is unknown. A node in `captured` is judged at that time

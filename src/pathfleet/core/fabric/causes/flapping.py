@@ -37,6 +37,7 @@ class Flapping(Struct, frozen=True):
     """A part that comes and goes `until` a time, with the connections that it takes and the times of its losses."""
 
     blame: Blame
+    #: The connections that go down with the part.
     through: ConnectionSet
     losses: tuple[int, ...]
     until: float

@@ -82,6 +82,7 @@ class ConnectionOutage(Struct, frozen=True):
     """
 
     node: str
+    #: The connections that were down.
     over: ConnectionSet
     start: int
     end: float

@@ -15,6 +15,26 @@ Each function returns a set of connections, as `graph` describes it.
 | failed, or its connection is down |           |       |          |            |                  | yes    |
 
 A path in `Graph.held_up` is not `back` either. Callers count it as unsteady, unless their removal frees it.
+
+| the paths that are | decide                                           |
+|--------------------|--------------------------------------------------|
+| `working`          | whether a LUN has an outage                      |
+| `fit`              | how many paths a failure leaves                  |
+| `steady`           | their word in the list of paths                  |
+| `reliable`         | whether a part may go, and where a guest can run |
+| `back`             | whether a maintenance window can end             |
+
+To add a state:
+
+1. Give it a letter in `core/report/fabric.py`, also in `USABLE` if the path passes its check. A reader that does not
+   know a letter takes it for a failed path.
+2. Choose the letter in `core/fabric/observation.py`: in `_letter`, in the shortcut of `ways`, and in `_BEST_FIRST`.
+3. Add a field to `LunGroup` in `graph.py`, and fill it in `group_of` of `lun_groups.py`.
+4. Subtract it here in the first definition that it must fail. Add a row to the table above, and to that of
+   `tests/core/fabric/model/test_path_states.py`.
+
+All decisions then follow. To name the state in their reasons, extend `core/fabric/impact/reasons.py` and
+`core/fabric/maintenance/missing.py`. The health of a map is decided apart, in `core/maps/health.py`.
 """
 
 from __future__ import annotations
