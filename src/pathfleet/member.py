@@ -26,7 +26,7 @@ from pathfleet.agent.io_errors.watches import (
     watch_unchecked,
 )
 from pathfleet.agent.logs.watch import LogWatch
-from pathfleet.agent.maps.collector import Collector, Snapshot
+from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.maps.on_demand import OnDemand
 from pathfleet.agent.maps.own_maps import read_for_command
 from pathfleet.agent.report.loop import NOT_COLLECTING, Agent, UeventSource
@@ -74,6 +74,7 @@ from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import Users
 from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
 from pathfleet.core.use.ended import unusable_luns
@@ -368,7 +369,7 @@ class Member:
         """Stop reporting the target ports of a retired array, until it returns. Raises PathfleetError."""
         await self.agent.forget_ports(ports)
 
-    def _snapshot(self) -> Snapshot | None:
+    def _snapshot(self) -> NodeReading | None:
         return self.agent.snapshot
 
     def _unusable_luns(self) -> frozenset[str]:
@@ -392,7 +393,7 @@ class Member:
         for check in self._on_own_values:
             check(stored)
 
-    def _see(self, snapshot: Snapshot) -> None:
+    def _see(self, snapshot: NodeReading) -> None:
         self._log.see(snapshot)
         self._device_names.see(snapshot)
         self._looked.set()
@@ -433,7 +434,7 @@ class Member:
 
     def _maps(self) -> Answer:
         """Return the maps that the agent read last."""
-        snapshot = self.agent.snapshot or Snapshot(Daemon.NOT_RESPONDING, NOT_COLLECTING)
+        snapshot = self.agent.snapshot or NodeReading(Daemon.NOT_RESPONDING, NOT_COLLECTING)
         found = snapshot.answer(paths_expected(self._live.expectations))
         return self._examined(with_holds(found, snapshot.holds(int(time.time()))))
 

@@ -7,7 +7,7 @@ import msgspec
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.health import Facts, judge
 from pathfleet.core.maps.maps import Daemon, Map, Path, PathGroup
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from tests.replies import group, map_, path, reply
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
@@ -37,14 +37,16 @@ class Told:
 
 def reading(queueing, state="active"):
     group = PathGroup(paths=tuple(Path(dev, state, "running", "ready") for dev in ("sda", "sdb")))
-    return Snapshot(Daemon.RUNNING, verdicts=(judge(Map("a", "a", "dm-0", queueing, path_groups=(group,)), Facts()),))
+    return NodeReading(
+        Daemon.RUNNING, verdicts=(judge(Map("a", "a", "dm-0", queueing, path_groups=(group,)), Facts()),)
+    )
 
 
-def seen(*replied: bytes) -> Snapshot:
-    return Snapshot(Daemon.RUNNING, None, tuple(judge(m, Facts()) for text in replied for m in maps.decode(text)))
+def seen(*replied: bytes) -> NodeReading:
+    return NodeReading(Daemon.RUNNING, None, tuple(judge(m, Facts()) for text in replied for m in maps.decode(text)))
 
 
-def many(count: int, *, first: str = "ready") -> Snapshot:
+def many(count: int, *, first: str = "ready") -> NodeReading:
     """Return a snapshot of maps that differ in their WWIDs, and in the path checker of the first one."""
     found = seen(reply(*(map_("x", group(path("sda", chk=chk))) for chk in (first, "ready"))))
     verdicts = [found.verdicts[min(number, 1)] for number in range(count)]

@@ -14,7 +14,7 @@ from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.doctor.diagnosis import run
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.maps.maps import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from tests.core.examined import of_matches
 
 #: As in docs/audit.md: this advice is only an info in an audit.
@@ -62,7 +62,7 @@ def disagreements(live, status, fabric, line, cluster=None, *, unused=frozenset(
     if unlisted := {cause.id for cause in status.causes} - {each.cause for each in (*status.problems, *status.advice)}:
         yield f"only `causes` has {unlisted}"
 
-    scrape = Scrape(Snapshot(Daemon.RUNNING).answer(), Cluster(status, fabric, alerts), store_up=True)
+    scrape = Scrape(NodeReading(Daemon.RUNNING).answer(), Cluster(status, fabric, alerts), store_up=True)
     samples = [sample for family in scrape.collect() for sample in family.samples if sample.value]
     counted = {(s.labels["code"], s.labels["severity"]): s.value for s in samples if s.name == "pathfleet_problems"}
     states = {s.labels["state"]: s.value for s in samples if s.name == "pathfleet_luns"}

@@ -25,7 +25,7 @@ from pathfleet.cli.client.peers import Peers
 from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.maps.maps import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.errors import Unreachable
 from pathfleet.features.audit.bundle import bundle
 from pathfleet.features.audit.bundle.model import Doubt
@@ -84,7 +84,7 @@ class Recorded(WatchedHistory):
         status = live.document()
         conditions = of_problems(status.problems, live.view.examined(time.time()))
         cluster = Cluster(status, live.fabric.document(with_answers=True), conditions)
-        families = Scrape(Snapshot(Daemon.RUNNING).answer(), cluster, store_up=True).collect()
+        families = Scrape(NodeReading(Daemon.RUNNING).answer(), cluster, store_up=True).collect()
         self._keep("status -o json", status)
         self._keep("conditions", [_flat(condition, status) for condition in conditions])
         self._keep("metrics", [sample[:3] for family in families for sample in family.samples])

@@ -19,8 +19,8 @@ from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.maps.maps import Daemon, Map, PathGroup
 from pathfleet.core.maps.maps import Path as MapPath
 from pathfleet.core.maps.ports import Port
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.notes import port_name
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, MOUNT, User
 from pathfleet.errors import NotFound
 from pathfleet.features.lookup.core.answer import NameMatch, NameMatches, NodeDevice
@@ -60,7 +60,7 @@ def test_volumes_and_partitions_lead_to_their_lun_without_multipathd(tmp_path):
         **{text: [] for text in ("dm-4", "pve-root", "other/vm-103-disk-0", "local:vm-103-disk-0")},
     }
     for text, wanted in expected.items():
-        devices = _current(Sysfs(tmp_path), Snapshot(Daemon.NOT_RUNNING), read_name(text, ()).device)
+        devices = _current(Sysfs(tmp_path), NodeReading(Daemon.NOT_RUNNING), read_name(text, ()).device)
         assert [(device.kind, device.name, *device.luns) for device in devices] == wanted, text
 
 
@@ -229,14 +229,14 @@ def test_a_volume_has_only_its_own_storage_and_guest_and_a_mount_is_found(monkey
 async def test_a_reused_name_gives_both_devices(tmp_path, name, has_gap):
     def reading(wwid, hctl):
         lun = Map(name=wwid, uuid=wwid, sysfs="dm-2", path_groups=(PathGroup(paths=(MapPath(dev="sdc"),)),))
-        return Snapshot(
+        return NodeReading(
             Daemon.RUNNING, verdicts=(SimpleNamespace(map=lun),), facts=Facts(ports={"sdc": Port(hctl=hctl)})
         )
 
     names = DeviceNames(SimpleNamespace(sysfs=Sysfs(tmp_path), portals=lambda: SimpleNamespace(name=str)))
     names.see(reading("old", "1:0:0:1"))
     if has_gap:
-        names.see(Snapshot(Daemon.RUNNING))
+        names.see(NodeReading(Daemon.RUNNING))
     names.see(reading("new", "1:0:0:2"))
     devices = await names.look_up(name)
     assert [(*device.luns, device.removed_seconds is None) for device in devices] == [("new", True), ("old", False)]

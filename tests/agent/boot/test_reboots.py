@@ -2,7 +2,7 @@
 
 from pathfleet.agent.boot.reboots import Reboots
 from pathfleet.core.maps.maps import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import Users
 from tests.core.tables import table
 
@@ -21,6 +21,6 @@ from tests.core.tables import table
 async def test_a_boot_is_routine_unless_it_is_part_of_a_loop(tmp_path, uptimes, is_routine):
     for boot, seconds in enumerate(uptimes):
         earlier = Reboots(tmp_path, str(boot), uptime=lambda seconds=seconds: seconds)
-        earlier.see(Snapshot(Daemon.RUNNING), Users())
+        earlier.see(NodeReading(Daemon.RUNNING), Users())
         await earlier.keep()
     assert Reboots(tmp_path, "last", uptime=lambda: 30).is_booting == is_routine

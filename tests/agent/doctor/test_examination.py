@@ -14,7 +14,7 @@ from pathfleet.core.facts.node_facts import Disk, NodeFacts, Unexamined
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import examination
 from pathfleet.core.report.examination import Examination, LocalMatch, marks
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.errors import Unreachable
 from tests.core.doctor.clusters import ON_A_PATH
 from tests.core.tables import table
@@ -61,7 +61,7 @@ async def test_a_lasting_problem_is_examined_less_often_if_that_is_costly(durati
 
     async with MemoryStore("a", Memory()) as store, asyncio.TaskGroup() as tasks:
         examiner = Examiner(store, facts, lambda: Examined(0, digest="read"))
-        running = tasks.create_task(examiner.run(lambda: Snapshot(Daemon.RUNNING), files.copy, tuple))
+        running = tasks.create_task(examiner.run(lambda: NodeReading(Daemon.RUNNING), files.copy, tuple))
         await asyncio.sleep(3500)
         pauses = [later - earlier - duration for earlier, later in pairwise(starts)]
         starts.clear()
@@ -83,7 +83,7 @@ async def test_a_restart_of_iscsid_is_not_reported(absence, is_reported):
 
     async with MemoryStore("a", Memory()) as store, asyncio.TaskGroup() as tasks:
         examiner = Examiner(store, facts, lambda: Examined(0, digest="read"))
-        running = tasks.create_task(examiner.run(lambda: Snapshot(Daemon.RUNNING), lambda: is_missing, tuple))
+        running = tasks.create_task(examiner.run(lambda: NodeReading(Daemon.RUNNING), lambda: is_missing, tuple))
         await asyncio.sleep(100)
         for second in range(absence + 20):
             is_missing = second < absence
@@ -110,7 +110,7 @@ async def examining(store, read, **options):
 
     examiner = Examiner(store, facts, lambda: Examined(0, digest="read"), **options)
     async with asyncio.TaskGroup() as tasks:
-        running = tasks.create_task(examiner.run(lambda: Snapshot(Daemon.RUNNING), tuple, tuple))
+        running = tasks.create_task(examiner.run(lambda: NodeReading(Daemon.RUNNING), tuple, tuple))
         yield examiner
         running.cancel()
 
@@ -203,7 +203,7 @@ async def test_how_often_a_new_agent_examines_a_healthy_node(is_asked, is_hurrie
             await examiner.examine()
         if is_hurried:
             examiner.hurry()
-        running = tasks.create_task(examiner.run(lambda: Snapshot(Daemon.RUNNING), tuple, tuple))
+        running = tasks.create_task(examiner.run(lambda: NodeReading(Daemon.RUNNING), tuple, tuple))
         await asyncio.sleep(30)
         running.cancel()
 

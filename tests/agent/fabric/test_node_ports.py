@@ -8,7 +8,7 @@ from pathfleet.agent.fabric.node_ports import PortReader
 from pathfleet.core.fabric.answers.messages import PortHardware
 from pathfleet.core.report.fabric import Initiator, PhysicalPort, Target
 from pathfleet.core.report.node import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.system.maps.sysfs import Sysfs
 
 pytestmark = pytest.mark.anyio
@@ -36,7 +36,7 @@ def device(root, kind, name, **attributes):
 def reader(sysfs, *initiators, session="up"):
     nexuses = [(place, 0, session) for place in range(len(initiators))]
     connections = {"initiators": initiators, "targets": [Target("target")], "nexuses": nexuses}
-    return PortReader(sysfs, lambda: Snapshot(Daemon.RUNNING, connections=connections), None)
+    return PortReader(sysfs, lambda: NodeReading(Daemon.RUNNING, connections=connections), None)
 
 
 @pytest.mark.parametrize(

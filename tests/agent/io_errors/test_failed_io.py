@@ -6,8 +6,8 @@ import pytest
 
 from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.report import MapReport
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GROUP, MOUNT, User, Users
 from pathfleet.system.maps.uevents import Uevent
 from tests.agent.readings import reading
@@ -71,7 +71,7 @@ def test_a_user_that_is_reported_just_after_the_failure_counts():
 def test_a_user_of_a_disk_that_was_removed_and_has_returned_is_not_hit():
     failures = Failures()
     failures.see(reading("off", "failed"), Users(), 100)
-    failures.see(Snapshot(Daemon.RUNNING, gone={"a": MapReport("missing", 0, 0)}), Users(), 103)
+    failures.see(NodeReading(Daemon.RUNNING, gone={"a": MapReport("missing", 0, 0)}), Users(), 103)
     for now in 110, 115:
         failures.see(reading("off"), USERS, now)
     assert failures.found is None

@@ -18,7 +18,7 @@ from pathfleet.core.maps.maps import Daemon, Map
 from pathfleet.core.report import log as _log
 from pathfleet.core.report.fabric import Initiator, PhysicalPort
 from pathfleet.core.report.log_events import Event
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.storage.log_task import NewEvents
 from pathfleet.errors import Unreachable
 from pathfleet.system.maps.sysfs import Sysfs
@@ -26,7 +26,7 @@ from tests.fakes import MemoryStore
 from tests.truth.timelapse import in_simulated_time
 
 NOW = 1_750_000_000
-WITHOUT_MULTIPATHD = Snapshot(Daemon.NOT_RUNNING)
+WITHOUT_MULTIPATHD = NodeReading(Daemon.NOT_RUNNING)
 FILES = {
     "block/dm-1/dm/uuid": "mpath-a",
     "block/dm-1/dev": "252:1",
@@ -72,7 +72,7 @@ def sysfs(tmp_path_factory):
 
 def bind(sysfs, name, age=0):
     maps = Map("old", "gone", "dm-9"), Map("older", "replaced", "dm-5")
-    earlier = Snapshot(Daemon.RUNNING, verdicts=judge_all(maps, Facts()))
+    earlier = NodeReading(Daemon.RUNNING, verdicts=judge_all(maps, Facts()))
     ports = Initiator("0x1", "fc", host="host3"), Initiator("10.0.0.1", "iscsi", physical=(PhysicalPort("eth1"),))
     devices = Devices(sysfs, WITHOUT_MULTIPATHD, earlier, ports, now=NOW, booted=NOW - 1000)
     return bound([Event("request-failed", name, last=NOW - age)], devices.look_up)[0]

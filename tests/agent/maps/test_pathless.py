@@ -6,7 +6,7 @@ import pytest
 
 from pathfleet.agent.maps.pathless import PathlessMaps
 from pathfleet.core.maps.maps import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.storage.tasks import PathCounts
 from pathfleet.errors import Malformed, Refused, Unreachable
 from pathfleet.system.maps.sysfs import MapDevice
@@ -16,7 +16,7 @@ from tests.truth import timelapse
 DEVICES = {"one": "dm-1", "two": "dm-2"}
 LAST_FAILS = Uevent("change", "dm-1", "PATH_FAILED", valid_paths=0)
 RESUMED = Uevent("change", "dm-1")
-HUNG = Snapshot(Daemon.NOT_RESPONDING, kernel_devices=DEVICES)
+HUNG = NodeReading(Daemon.NOT_RESPONDING, kernel_devices=DEVICES)
 
 
 @pytest.mark.parametrize(("event", "wwids"), [
@@ -76,8 +76,8 @@ def test_a_reload_with_a_new_disk_ends_it(events, disks, wwids):
     pytest.param(HUNG, Unreachable("absent"), [], 4, {"one"}, id="no executor"),
     pytest.param(HUNG, Malformed("unknown task"), [], 2, {"one"}, id="older executor"),
     pytest.param(HUNG, Refused("off"), [], 1, {"one"}, id="no storage tasks"),
-    pytest.param(Snapshot(Daemon.RUNNING), {}, [], 0, {"one"}, id="multipathd works"),
-    pytest.param(Snapshot(Daemon.NOT_INSTALLED), {}, [], 0, {"one"}, id="no maps"),
+    pytest.param(NodeReading(Daemon.RUNNING), {}, [], 0, {"one"}, id="multipathd works"),
+    pytest.param(NodeReading(Daemon.NOT_INSTALLED), {}, [], 0, {"one"}, id="no maps"),
 ])  # fmt: skip
 def test_the_executor_corrects_the_uevents(snapshot, reply, meanwhile, requests, wwids):
     maps, asked = PathlessMaps(None, "boot"), []

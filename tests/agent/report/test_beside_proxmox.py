@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.agent.report.publish import Publisher
 from pathfleet.agent.use import publisher as users
 from pathfleet.cluster.view import live
@@ -17,6 +16,7 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix import column
 from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.report import KEY, OWN_KEY
 from pathfleet.core.report.users import Users
 from pathfleet.errors import StoreUnavailable
@@ -28,8 +28,8 @@ from tests.store.needs import require_libqb
 from tests.store.pmxcfs_cluster import Pmxcfs
 
 INFO = NodeInfo("running", 0, Versions())
-CANNOT_TELL = Snapshot(Daemon.NOT_RESPONDING, "it hangs")
-NOT_RUNNING = Snapshot(Daemon.NOT_RUNNING, "it is not there")
+CANNOT_TELL = NodeReading(Daemon.NOT_RESPONDING, "it hangs")
+NOT_RUNNING = NodeReading(Daemon.NOT_RUNNING, "it is not there")
 
 
 ONE, MANY = many(1), many(2500)
@@ -56,7 +56,7 @@ class Node:
         values = await self.values()
         return report.decode(values, OWN_KEY if OWN_KEY in values else KEY)
 
-    async def live(self, seconds: float, snapshot: Snapshot = ONE) -> None:
+    async def live(self, seconds: float, snapshot: NodeReading = ONE) -> None:
         """Run cycles of both reporters, pathfleet's first. A reader always finds its report."""
         for _ in range(int(seconds / CYCLE_SECONDS)):
             self.now += CYCLE_SECONDS
@@ -110,7 +110,7 @@ async def test_before_the_upgrade_the_report_is_under_multipath_alone(node: Node
 
 @pytest.mark.parametrize("snapshot", [ONE, MANY], ids=["plain", "packed"])
 async def test_a_report_is_always_there_during_an_upgrade(
-    node: Node, snapshot: Snapshot, caplog: pytest.LogCaptureFixture
+    node: Node, snapshot: NodeReading, caplog: pytest.LogCaptureFixture
 ) -> None:
     await node.live(30, snapshot)
     node.installed.touch()
@@ -124,7 +124,7 @@ async def test_a_report_is_always_there_during_an_upgrade(
 
 
 @pytest.mark.parametrize("snapshot", [ONE, NOT_RUNNING, CANNOT_TELL], ids=["maps", "none", "cannot tell"])
-async def test_each_reporter_writes_only_its_own_values(node: Node, snapshot: Snapshot) -> None:
+async def test_each_reporter_writes_only_its_own_values(node: Node, snapshot: NodeReading) -> None:
     node.installed.touch()
     for _ in range(8):
         node.now += CYCLE_SECONDS

@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.agent.report.publish import Publisher
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.health import Facts, judge
@@ -18,6 +17,7 @@ from pathfleet.core.matrix import column
 from pathfleet.core.matrix.column import Published
 from pathfleet.core.report import report, users
 from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.errors import StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.agent.readings import many, seen
@@ -31,8 +31,8 @@ WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
 ONE = seen(reply(map_(WWID, group(path("sda"), path("sdb")))))
 WORSE = seen(reply(map_(WWID, group(path("sda"), path("sdb", "failed", "faulty")))))
 NO_MAPS = seen(reply())
-NOT_RUNNING = Snapshot(Daemon.NOT_RUNNING, "it is not there")
-CANNOT_TELL = Snapshot(Daemon.NOT_RESPONDING, "it hangs")
+NOT_RUNNING = NodeReading(Daemon.NOT_RUNNING, "it is not there")
+CANNOT_TELL = NodeReading(Daemon.NOT_RESPONDING, "it hangs")
 
 
 class Clock:
@@ -51,7 +51,7 @@ class Bench:
         self.clock = Clock()
         self.publisher = Publisher(store, clock=self.clock, wall_clock=lambda: 1751546766.9)
 
-    async def publish(self, snapshot: Snapshot, *, after: float = 0.0) -> bool:
+    async def publish(self, snapshot: NodeReading, *, after: float = 0.0) -> bool:
         self.clock.now += after
         return await self.publisher.publish(snapshot, INFO)
 
@@ -96,7 +96,7 @@ class TestTheReport:
         assert "multipath" in bench.wrote_keys()
 
     @pytest.mark.parametrize("gone", [NO_MAPS, NOT_RUNNING], ids=["no maps", "not running"])
-    async def test_is_cleared_without_maps(self, bench: Bench, gone: Snapshot) -> None:
+    async def test_is_cleared_without_maps(self, bench: Bench, gone: NodeReading) -> None:
         await bench.publish(WORSE)
         bench.wrote()
         assert await bench.publish(gone)
@@ -104,7 +104,7 @@ class TestTheReport:
         assert bench.reported() is None
 
     @pytest.mark.parametrize("gone", [NO_MAPS, NOT_RUNNING], ids=["no maps", "not running"])
-    async def test_is_cleared_again_only_if_clears_return(self, bench: Bench, gone: Snapshot) -> None:
+    async def test_is_cleared_again_only_if_clears_return(self, bench: Bench, gone: NodeReading) -> None:
         await bench.publish(ONE)
         await bench.publish(gone)
         bench.wrote()
@@ -156,7 +156,7 @@ class TestLostMaps:
     @pytest.mark.parametrize("count", [12, 2500], ids=["plain", "packed"])
     @pytest.mark.parametrize("state", [NO_MAPS, NOT_RUNNING, CANNOT_TELL], ids=["gone", "not running", "cannot tell"])
     async def test_are_published_and_cleared_when_there_are_none(
-        self, bench: Bench, state: Snapshot, count: int
+        self, bench: Bench, state: NodeReading, count: int
     ) -> None:
         def published() -> dict[str, report.MapReport] | None:
             found = report.decode(bench.store.memory.values["a"], report.EXPECTED_KEY)
@@ -187,9 +187,9 @@ class TestLostMaps:
 async def test_no_reader_finds_fewer_paths_without_their_flag(bench: Bench) -> None:
     facts = Facts(baseline={WWID: 2})
 
-    def with_paths(*names: str) -> Snapshot:
+    def with_paths(*names: str) -> NodeReading:
         found = maps.decode(reply(map_(WWID, group(*map(path, names)))))
-        return Snapshot(Daemon.RUNNING, None, tuple(judge(each, facts) for each in found), facts)
+        return NodeReading(Daemon.RUNNING, None, tuple(judge(each, facts) for each in found), facts)
 
     for snapshot in (with_paths("sda", "sdb"), with_paths("sda"), with_paths("sda", "sdb")):
         await bench.publish(snapshot)
@@ -333,7 +333,7 @@ TIME = st.sampled_from([0.3, 10.0, 70.0])
 @settings(max_examples=30)
 @given(st.lists(st.tuples(FOUND, TROUBLE, TIME), max_size=8), st.booleans())
 def test_after_any_errors_one_good_cycle_corrects_the_store(
-    history: list[tuple[Snapshot, str, float]], clears_return: bool
+    history: list[tuple[NodeReading, str, float]], clears_return: bool
 ) -> None:
     async def play() -> None:
         store = await MemoryStore(clears_return=clears_return).__aenter__()
@@ -396,7 +396,7 @@ async def test_users_that_the_store_lost_are_back_before_the_report() -> None:
     assert store.writes[0] == (users.KEY, value)
 
 
-def spread(degraded: int, failed: int = 0) -> Snapshot:
+def spread(degraded: int, failed: int = 0) -> NodeReading:
     """Return 30 maps, of which the first ones have lost one path or both."""
     paths = [
         [

@@ -7,8 +7,8 @@ import pytest
 
 from pathfleet.agent.use.last_users import LastUsers
 from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.report import MapReport
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.system.maps.uevents import Uevent
 from tests.system.processes import FILES, LUNS, MAP, NAMESPACE, host
 from tests.truth import timelapse
@@ -26,10 +26,10 @@ EVENTS = {
     "flush-map": Uevent("remove", "dm-0"),
     "fail": Uevent("change", "dm-0", "PATH_FAILED", valid_paths=0),
 }
-LOST = Snapshot(Daemon.RUNNING, gone=dict.fromkeys(LUNS, MapReport("failed", 0, 2)))
+LOST = NodeReading(Daemon.RUNNING, gone=dict.fromkeys(LUNS, MapReport("failed", 0, 2)))
 
 
-class Working(Snapshot, frozen=True):
+class Working(NodeReading, frozen=True):
     @property
     def devices(self):
         return LUNS

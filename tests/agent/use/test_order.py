@@ -18,8 +18,8 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import report, users
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.report import MapReport
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import MOUNT, PROGRAM, FileSystem, User, Users
 from pathfleet.core.use.order import JOURNAL_SECONDS
 from pathfleet.system.maps.sysfs import Sysfs
@@ -33,7 +33,7 @@ from tests.truth import timelapse
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
 SRV, LEDGER = User(MOUNT, "/srv", frozenset([WWID])), User(PROGRAM, "ledger", frozenset([WWID]))
-LOST = Snapshot(Daemon.RUNNING, gone={WWID: MapReport("failed", 0, 1, since=1)})
+LOST = NodeReading(Daemon.RUNNING, gone={WWID: MapReport("failed", 0, 1, since=1)})
 NAMESPACE, MAP = "nvme0n2", "dm-0"
 LINES = {
     "mount": "EXT4-fs (DISK): mounted filesystem 3e25ed0e r/w with ordered data mode. Quota mode: none.",
@@ -312,7 +312,7 @@ def test_a_node_without_its_store_reports_no_user_that_left_before_the_loss(step
 
 @pytest.mark.parametrize(("disks", "expected"), [((), (SRV,)), ((NAMESPACE,), ())])
 def test_a_lost_namespace_does_not_get_the_users_of_the_next_disk_with_its_name(disks, expected):
-    snapshot = Snapshot(Daemon.RUNNING, nvme=replace(LOST, dead={WWID: NAMESPACE}))
+    snapshot = NodeReading(Daemon.RUNNING, nvme=replace(LOST, dead={WWID: NAMESPACE}))
     own_report = OwnReport(
         lambda: SimpleNamespace(snapshot=snapshot),
         Failures(),

@@ -13,7 +13,7 @@ from pathfleet.agent.io_errors.failure_users import FailureUsers
 from pathfleet.agent.io_errors.path_losses import Loss, PathLosses
 from pathfleet.agent.use.last_users import LastUsers, follow_unmounts
 from pathfleet.core.maps.maps import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.uevents import Uevent
 from pathfleet.system.use import mount_changes
@@ -22,10 +22,10 @@ from tests.core.use.sites import SRV, VG, VM, W, having
 
 (WWID,) = W
 DISK = "nvme0n1"
-LOST = Snapshot(Daemon.RUNNING, nvme=Snapshot(Daemon.RUNNING, gone=MAP.maps, dead={WWID: DISK}))
+LOST = NodeReading(Daemon.RUNNING, nvme=NodeReading(Daemon.RUNNING, gone=MAP.maps, dead={WWID: DISK}))
 
 
-class Working(Snapshot, frozen=True):
+class Working(NodeReading, frozen=True):
     @property
     def devices(self):
         return {WWID: DISK}

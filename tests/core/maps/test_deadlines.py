@@ -3,7 +3,7 @@
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.deadlines import deadlines
 from pathfleet.core.maps.health import Facts, Hold, judge_all
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from tests.core.tables import table
 from tests.replies import group, map_, path, reply
 
@@ -36,5 +36,5 @@ def test_the_end_of_a_countdown(paths, queueing, before, end):
 
 @table(("later", "seconds"), {"after 20 s": (20, 40), "after its end": (90, 0)})
 def test_a_countdown_goes_on_between_readings(later, seconds):
-    snapshot = Snapshot(maps.Daemon.RUNNING, verdicts=verdicts(DOWN, "60 sec"), deadlines={"w": NOW + 60})
+    snapshot = NodeReading(maps.Daemon.RUNNING, verdicts=verdicts(DOWN, "60 sec"), deadlines={"w": NOW + 60})
     assert snapshot.holds(NOW + later) == {"w": Hold(seconds)}

@@ -15,7 +15,7 @@ from pathfleet.core.matrix import column
 from pathfleet.core.matrix.clock import wrong_clock
 from pathfleet.core.matrix.expectation import Expected, expectations
 from pathfleet.core.matrix.heads import node_head
-from pathfleet.core.report.snapshot import Snapshot, contents
+from pathfleet.core.report.node_reading import NodeReading, contents
 from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.wire import wire
 from tests.core.matrix.columns import NOW, OPTIMAL, node, rows
@@ -30,7 +30,7 @@ BRIEF = Facts(brief=frozenset("w"))
 
 
 def snapshot(facts, *listed):
-    return Snapshot(maps.Daemon.RUNNING, None, judge_all(maps.decode(reply(*listed)), facts), facts)
+    return NodeReading(maps.Daemon.RUNNING, None, judge_all(maps.decode(reply(*listed)), facts), facts)
 
 
 def published(found):

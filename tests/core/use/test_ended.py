@@ -1,16 +1,16 @@
 """A user has released its LUN only if it left while that worked. Otherwise the failure may have ended it."""
 
 from pathfleet.core.maps.maps import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import POOL, User
 from pathfleet.core.use.ended import Memory, remembered, with_mounts, with_released, without_records
 from tests.core.matrix.reports import MAP
 from tests.core.tables import table
 from tests.core.use.sites import FIO, SRV, VM, W, having
 
-WORKING = Snapshot(Daemon.RUNNING)
-LOST = Snapshot(Daemon.RUNNING, gone=MAP.maps)
-UNKNOWN = Snapshot(Daemon.NOT_RESPONDING)
+WORKING = NodeReading(Daemon.RUNNING)
+LOST = NodeReading(Daemon.RUNNING, gone=MAP.maps)
+UNKNOWN = NodeReading(Daemon.NOT_RESPONDING)
 TANK = User(POOL, "tank", W)
 #: The guest has an image on the mount, and the program has another volume of the LUN open.
 MOUNTED = remembered(Memory(), having(SRV, VM, FIO, on_devices=(("dm-7", (SRV, VM)), ("dm-8", (FIO,)))), WORKING, 0)
@@ -66,8 +66,8 @@ def test_an_ended_user_stays_until_a_reading_shows_its_lun(snapshot, ended):
     {
         "nothing is lost": (WORKING, set()),
         "a map is lost": (LOST, {"w"}),
-        "a namespace is lost": (Snapshot(Daemon.RUNNING, nvme=LOST), {"w"}),
-        "multipathd has stopped": (Snapshot(Daemon.NOT_RUNNING, gone=MAP.maps), {"w"}),
+        "a namespace is lost": (NodeReading(Daemon.RUNNING, nvme=LOST), {"w"}),
+        "multipathd has stopped": (NodeReading(Daemon.NOT_RUNNING, gone=MAP.maps), {"w"}),
     },
 )
 def test_without_records_each_lost_lun_may_have_had_a_user(snapshot, needed):

@@ -12,8 +12,8 @@ from pathfleet.core.doctor.problems.assembly import verdict
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.report import MapReport, Report
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.use.ended import Memory, remembered
 from pathfleet.core.use.severity import severity_of
 from tests.core.matrix.columns import NOW
@@ -106,9 +106,9 @@ def test_a_new_agent_gets_time_to_rule_out_a_use(age, users, is_settled):
     assert (condition.severity, condition.settled) == ("error", is_settled)
 
 
-WORKING = Snapshot(Daemon.RUNNING)
-FLUSHED = Snapshot(Daemon.RUNNING, gone=MAP.maps)
-DETACHED = Snapshot(Daemon.RUNNING, nvme=FLUSHED)
+WORKING = NodeReading(Daemon.RUNNING)
+FLUSHED = NodeReading(Daemon.RUNNING, gone=MAP.maps)
+DETACHED = NodeReading(Daemon.RUNNING, nvme=FLUSHED)
 
 
 @pytest.mark.parametrize(

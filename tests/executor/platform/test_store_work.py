@@ -12,7 +12,6 @@ from typing import cast
 
 import pytest
 
-from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.agent.report.publish import Publisher
 from pathfleet.cluster.store import losses, tokens
 from pathfleet.core.alerts import routes
@@ -25,6 +24,7 @@ from pathfleet.core.maps.health import Facts, judge
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import detail, fabric, node, report
 from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage import store_tasks as tasks
 from pathfleet.core.wire import wire
@@ -92,7 +92,7 @@ async def test_the_agent_writes_values_and_files_through_the_executor(agent: Pmx
 
 async def test_the_executor_accepts_every_value_of_an_agent(agent: PmxcfsAgentStore) -> None:
     text = reply(*(map_(f"{hashlib.sha256(bytes([n % 256, n // 256])).hexdigest()}", name="a") for n in range(1200)))
-    snapshot = Snapshot(
+    snapshot = NodeReading(
         Daemon.RUNNING,
         verdicts=tuple(judge(each, Facts()) for each in maps.decode(text)),
         gone={"3600a": report.MapReport("missing", 0, 0)},

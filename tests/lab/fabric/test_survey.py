@@ -10,13 +10,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.agent.maps.collector import Collector, Snapshot
+from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.report.loop import Agent
 from pathfleet.cluster.view import live
 from pathfleet.core.maps.maps import Map
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.report.node import PublishedNodeInfo, Versions
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.errors import SettingsError
 from pathfleet.lab.fabric import san_file
@@ -56,7 +57,7 @@ async def luns_by_host(lab: San) -> dict[str, Luns]:
     return {name: luns_of(await collector(node).collect()) for name, node in lab.nodes.items()}
 
 
-def luns_of(snapshot: Snapshot) -> Luns:
+def luns_of(snapshot: NodeReading) -> Luns:
     return {
         verdict.map.uuid: (
             verdict.size,
@@ -116,7 +117,7 @@ def fabrics(topology: Topology) -> dict[str, int]:
     return Counter(transport for transport, _ in used)
 
 
-async def surveyed(directory: Path, text: str = SMALL) -> tuple[Snapshot, Topology]:
+async def surveyed(directory: Path, text: str = SMALL) -> tuple[NodeReading, Topology]:
     async with running(san_file.load(text), directory) as lab:
         snapshot = await collector(lab.node("pve1")).collect()
     return snapshot, survey("pve1", snapshot, [])

@@ -9,7 +9,7 @@ from pathfleet.agent.maps.baseline import Baseline
 from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.maps.known_maps import KnownMaps
 from pathfleet.core.report import node
-from pathfleet.core.report.snapshot import contents
+from pathfleet.core.report.node_reading import contents
 from pathfleet.core.wire import wire
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
 from pathfleet.executor.platform.store_work import check_value

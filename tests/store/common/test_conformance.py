@@ -12,10 +12,10 @@ from contextlib import suppress
 
 import pytest
 
-from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.agent.report.publish import Publisher
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.errors import Busy, Conflict, LockBusy, NotFound, Refused, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store import FILE_LIMIT, VALUE_LIMIT, Change, Store
 from pathfleet.store.common.extras import extras, values_with
@@ -231,7 +231,7 @@ class Forgetting:
 
     async def test_a_removed_agent_publishes_all_values_again(self, a: Store, gone: Store) -> None:
         publisher = Publisher(gone, wall_clock=lambda: 1000.0)
-        found = Snapshot(Daemon.RUNNING), NodeInfo("running", 0, Versions())
+        found = NodeReading(Daemon.RUNNING), NodeInfo("running", 0, Versions())
         assert await publisher.publish(*found)
         before = await a.values("c")
         await a.forget("c")

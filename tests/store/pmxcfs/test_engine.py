@@ -25,13 +25,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.agent.report.publish import Publisher
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.health import Facts, judge
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import report
 from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.wire import wire
 from pathfleet.errors import Conflict, LockBusy, Refused, SettingsError, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store import VALUE_LIMIT, Change, Member, Members, open_store
@@ -424,13 +424,13 @@ class TestPermissions:
         assert "user root and group root" in said
 
 
-async def publish(publisher: Publisher, snapshot: Snapshot) -> bool:
+async def publish(publisher: Publisher, snapshot: NodeReading) -> bool:
     return await publisher.publish(snapshot, NodeInfo("running", 0, Versions()))
 
 
-def snapshot(*names: str) -> Snapshot:
+def snapshot(*names: str) -> NodeReading:
     text = reply(*(map_(name, group(path("sda"))) for name in names))
-    return Snapshot(Daemon.RUNNING, None, tuple(judge(m, Facts()) for m in maps.decode(text)))
+    return NodeReading(Daemon.RUNNING, None, tuple(judge(m, Facts()) for m in maps.decode(text)))
 
 
 class TestMemory:

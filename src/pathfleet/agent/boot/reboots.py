@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.report.boot import BOOT_SECONDS
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import GUEST, Users
 from pathfleet.core.use.ended import unusable_luns
 from pathfleet.system.process.state_file import KeptFile
@@ -59,7 +59,7 @@ class Reboots:
         self._uptime = uptime
         self._file = KeptFile(directory, "boot", _Record(""), if_damaged="replace")
         self._record = _continued(self._file.content, boot_id) if self._file.was_read else _Record(boot_id)
-        self._snapshot: Snapshot | None = None
+        self._snapshot: NodeReading | None = None
         self._users: Users | None = None
         #: The uptime at which the outage began, None without one. One at the first reading can have any age.
         self._outage_start: float | None = -math.inf
@@ -69,7 +69,7 @@ class Reboots:
         """Whether the storage of the node may still be coming up."""
         return self._record.is_routine and self._uptime() < BOOT_SECONDS
 
-    def see(self, snapshot: Snapshot, users: Users) -> None:
+    def see(self, snapshot: NodeReading, users: Users) -> None:
         """Take a reading of the maps, with the last one of their users."""
         if self._record.boots_in_a_row and self._uptime() >= _STEADY_SECONDS:
             self._record = replace(self._record, boots_in_a_row=0)

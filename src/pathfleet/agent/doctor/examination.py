@@ -21,8 +21,8 @@ from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.report import examination
 from pathfleet.core.report.examination import Examination
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.notes import NO_NOTES, Notes
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.view.cluster_files import ClusterFiles
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import CannotTell, Malformed, PathfleetError
@@ -184,7 +184,7 @@ class Examiner:
         return self._sessions.completed(found, facts, cluster) if self._sessions else found
 
     async def run(
-        self, snapshot: Callable[[], Snapshot | None], signs: Callable[[], object], peers: Callable[[], object]
+        self, snapshot: Callable[[], NodeReading | None], signs: Callable[[], object], peers: Callable[[], object]
     ) -> None:
         """Examine the node periodically and after changes, until cancelled.
 

@@ -12,7 +12,7 @@ from pathfleet.agent.traffic.meter import Traffic
 from pathfleet.core.fabric.answers.messages import NodePort, NodePorts
 from pathfleet.core.fabric.node_ports import reported_ports
 from pathfleet.core.report import fabric as report
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.wire import wire
 from pathfleet.errors import CannotTell
 from pathfleet.system.fabric.port_hardware import WAIT_SECONDS, read_ports
@@ -23,7 +23,7 @@ from pathfleet.system.process import deadlines
 class PortReader:
     """The reader of a node's ports. Requests share a running reading, so a blocked driver holds only one thread."""
 
-    def __init__(self, sysfs: Sysfs, snapshot: Callable[[], Snapshot | None], traffic: Traffic | None) -> None:
+    def __init__(self, sysfs: Sysfs, snapshot: Callable[[], NodeReading | None], traffic: Traffic | None) -> None:
         self._sysfs = sysfs
         self._snapshot = snapshot
         self._traffic = traffic

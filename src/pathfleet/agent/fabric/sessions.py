@@ -17,7 +17,7 @@ from pathfleet.core.facts.boot.left_out import Had, NotLoggedIn, NotMapped
 from pathfleet.core.facts.boot.outlook import Fault
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.report.examination import Examination, marks
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.system.process.state_file import KeptFile
 
 
@@ -39,7 +39,7 @@ class KnownSessions:
         self,
         directory: Path,
         boot_id: str,
-        snapshot: Callable[[], Snapshot | None],
+        snapshot: Callable[[], NodeReading | None],
         on_tried: Callable[[Iterable[str]], None] = lambda _: None,
     ) -> None:
         self._on_tried = on_tried
@@ -65,7 +65,7 @@ class KnownSessions:
         await self._file.keep(_Content(self._boot_id, self._sessions))
 
 
-def _expected(snapshot: Snapshot) -> Mapping[str, int]:
+def _expected(snapshot: NodeReading) -> Mapping[str, int]:
     """Return the number of paths that each LUN should have."""
     found: dict[str, int] = {}
     for source in filter(None, (snapshot, snapshot.nvme)):

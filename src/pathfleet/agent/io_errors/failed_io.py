@@ -19,7 +19,7 @@ from pathfleet.core.logs.failure import users_of
 from pathfleet.core.logs.lun_errors import LunError
 from pathfleet.core.report.failed_io import FailedIo, Unchecked
 from pathfleet.core.report.log_events import Event
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import Users
 from pathfleet.system.maps.uevents import Uevent
 from pathfleet.system.process.state_file import KeptFile
@@ -122,7 +122,7 @@ class Failures:
         series = self._series.last_with(stop.event.luns) or self._series.whole
         return series.is_acknowledged_before(time)
 
-    def see(self, snapshot: Snapshot, users: Users | None, now: int) -> None:
+    def see(self, snapshot: NodeReading, users: Users | None, now: int) -> None:
         """Add a reading. `users` is None if they are unknown now."""
         pathless = self._losses.see(snapshot, users, now)
         self.last_users.see(snapshot)
@@ -144,7 +144,7 @@ class Failures:
         with_users = ((error, self._users.hit_by(error, latest) + users_of(error, exited)) for error in errors)
         return [(error, users) for error, users in with_users if error.counts(users)]
 
-    def _see_errors(self, errors: list[LunError], snapshot: Snapshot, pathless: set[str], now: int) -> None:
+    def _see_errors(self, errors: list[LunError], snapshot: NodeReading, pathless: set[str], now: int) -> None:
         """Add errors and stopped file systems. A stop during an outage waits for its end."""
         read_at = self.logged.stops_read_at
         rechecked = [stop for stop in self.logged.stops.values() if self._is_acknowledged_before(stop, read_at)]
@@ -164,7 +164,7 @@ class Failures:
         for series in self._series.apart:
             _renew(series, [stop for stop in stops if self._series.last_with(stop.event.luns) is series], now)
 
-    def _add_errors(self, errors: list[LunError], snapshot: Snapshot, now: int) -> None:
+    def _add_errors(self, errors: list[LunError], snapshot: NodeReading, now: int) -> None:
         if counted := self._counted(errors):
             self._users.note_instances(user for _, users in counted for user in users)
             self._series.add_errors(counted, snapshot, now)

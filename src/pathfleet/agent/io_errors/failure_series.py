@@ -22,7 +22,7 @@ from pathfleet.core.logs.failure import failure_of
 from pathfleet.core.logs.lun_errors import LunError
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.failed_io import FAILURES_KEPT, FailedIo, Unchecked
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import User, Users
 
 #: A node has at most this many series. Further failures join the newest one.
@@ -123,7 +123,7 @@ class AllSeries:
             return values[0]
         return replace(whole or newest, failure_series=values)
 
-    def add_loss(self, loss: FailedIo, snapshot: Snapshot, now: int) -> None:
+    def add_loss(self, loss: FailedIo, snapshot: NodeReading, now: int) -> None:
         """Add the I/O that failed for lack of a path."""
         arrays = arrays_by_lun(snapshot)
         luns_by_array = defaultdict[str, set[str]](set)
@@ -135,7 +135,7 @@ class AllSeries:
             self._series_for(share, LOST_PATHS, arrays).recent.add(share, now)
         self.whole.recent.add(loss, now)
 
-    def add_errors(self, hits: Sequence[Hit], snapshot: Snapshot, now: int) -> None:
+    def add_errors(self, hits: Sequence[Hit], snapshot: NodeReading, now: int) -> None:
         """Add logged errors. One without a reason has that of the other errors of its LUN."""
         arrays = arrays_by_lun(snapshot)
         reasons = {error.lun: reason_of(error.answer) for error, _ in hits if error.answer}

@@ -14,7 +14,7 @@ from pathfleet.agent.use.publisher import READ_SECONDS
 from pathfleet.core.logs.lun_errors import LunError
 from pathfleet.core.maps.health import Health, Verdict, seconds_left, waiting
 from pathfleet.core.report.failed_io import UNKNOWN_USER, FailedIo, joined_users
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import GROUP, User, Users
 from pathfleet.system.maps.uevents import LOST, Uevent
 
@@ -43,7 +43,7 @@ class PathLosses:
         self._removed: set[str] = set()
         #: When each LUN last failed I/O for lack of a path.
         self._pathless_at: dict[str, int] = {}
-        self._luns: Snapshot | None = None
+        self._luns: NodeReading | None = None
         self.by_device: dict[str, Verdict] = {}
         self._seen_at = 0
         #: When the queueing of maps without a path runs out.
@@ -77,7 +77,7 @@ class PathLosses:
             self._between.add(map_.uuid)
             self._not_back.add(map_.uuid)
 
-    def see(self, snapshot: Snapshot, users: Users | None, now: int) -> set[str]:
+    def see(self, snapshot: NodeReading, users: Users | None, now: int) -> set[str]:
         """Add a reading, and return the LUNs without a path. `users` is None if they are unknown now."""
         luns = snapshot.luns
         gone = snapshot.nvme.gone if snapshot.nvme and not snapshot.nvme.failing else {}
@@ -119,7 +119,7 @@ class PathLosses:
                 self._losses[wwid] = Loss(now)
                 self._removed.discard(wwid)
 
-    def _of_same_disks(self, luns: Snapshot) -> set[str]:
+    def _of_same_disks(self, luns: NodeReading) -> set[str]:
         """Return the LUNs with a loss, except those that work again as a new disk. Its users came after the loss."""
         self._removed = {wwid for wwid in self._losses if wwid in self._removed or wwid in luns.gone}
         if not self._removed:
@@ -161,7 +161,7 @@ class PathLosses:
             self._losses[error.lun] = replace(loss, whom=whom or frozenset([UNKNOWN_USER]))
         return True
 
-    def end(self, snapshot: Snapshot, now: int) -> FailedIo | None:
+    def end(self, snapshot: NodeReading, now: int) -> FailedIo | None:
         """End and return the losses of LUNs that have a path again, and forget the LUNs that left the node."""
         if not self._losses:
             self._users.forget_instances()

@@ -13,7 +13,7 @@ from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.agent.io_errors.failure_series import AllSeries
 from pathfleet.agent.use.publisher import READ_SECONDS, Reader
 from pathfleet.cluster.view.live import Live, NoView
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.storage.tasks import Opened, OpenMaps
 from pathfleet.errors import PathfleetError, Refused
 from pathfleet.system.process import deadlines
@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 _REFUSED_SECONDS: Final = 3600.0
 
 
-async def read_users_of_errors(failures: Failures, snapshot: Callable[[], Snapshot | None], read: Reader) -> None:
+async def read_users_of_errors(failures: Failures, snapshot: Callable[[], NodeReading | None], read: Reader) -> None:
     """Call `read` whenever errors wait for their users, until cancelled. It must pass its result to `failures`."""
     while True:
         await failures.logged.wants_users.wait()
@@ -51,7 +51,7 @@ async def watch_acknowledgment(failures: Failures, node: str, live: Live) -> Non
 
 
 async def watch_unchecked(
-    unchecked: AllSeries, node: str, live: Live, snapshot: Callable[[], Snapshot | None], read: Reader
+    unchecked: AllSeries, node: str, live: Live, snapshot: Callable[[], NodeReading | None], read: Reader
 ) -> None:
     """Look for restarts and acknowledgments of the `unchecked` users until cancelled. Without any, read nothing."""
     while True:

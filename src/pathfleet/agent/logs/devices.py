@@ -13,7 +13,7 @@ from pathfleet.core.logs.binding import Device, devices_of
 from pathfleet.core.maps.dmstatus import wwid_of
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.report.fabric import Initiator
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.system.fabric.connections import fc_host_of
 from pathfleet.system.fabric.nvme import PATH_NAME
 from pathfleet.system.fabric.ports import pci_function
@@ -36,8 +36,8 @@ class Devices:
     def __init__(
         self,
         sysfs: Sysfs,
-        snapshot: Snapshot,
-        earlier: Snapshot | None = None,
+        snapshot: NodeReading,
+        earlier: NodeReading | None = None,
         initiators: tuple[Initiator, ...] = (),
         *,
         now: int,
@@ -168,7 +168,7 @@ class Devices:
         return _devices_in(self._earlier) if self._earlier else {}
 
 
-def _devices_in(snapshot: Snapshot) -> dict[str, Device]:
+def _devices_in(snapshot: NodeReading) -> dict[str, Device]:
     """Return the devices of a snapshot, with the lost namespaces that still have users."""
     with_users = {name: Device((wwid,)) for wwid, name in snapshot.devices.items()}
     return with_users | devices_of((lun.map for lun in snapshot.luns.verdicts), snapshot.luns.facts.ports)

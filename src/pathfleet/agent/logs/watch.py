@@ -25,7 +25,7 @@ from pathfleet.core.logs.tally import Tally
 from pathfleet.core.report import log as _log
 from pathfleet.core.report.log import NodeLog
 from pathfleet.core.report.log_events import Event
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.storage.log_task import NewEvents, ReadLog
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.store import Store
@@ -63,10 +63,10 @@ class LogWatch:
         self._cursor = ""
         self._tally = Tally()
         self._full_pools = FullPools(ask)
-        self._snapshot: Snapshot | None = None
+        self._snapshot: NodeReading | None = None
         self._has_snapshot = asyncio.Event()
         #: The last snapshot before devices went, and until when it is used.
-        self._earlier: Snapshot | None = None
+        self._earlier: NodeReading | None = None
         self._earlier_until = -math.inf
         self._log = _EMPTY
         self._unread_notice: asyncio.TimerHandle | None = None
@@ -76,7 +76,7 @@ class LogWatch:
         self._is_in_doubt = True
         self._has_news = asyncio.Event()
 
-    def see(self, snapshot: Snapshot) -> None:
+    def see(self, snapshot: NodeReading) -> None:
         """Add a reading of the maps."""
         now = time.monotonic()
         if now > self._earlier_until:
@@ -143,7 +143,7 @@ class LogWatch:
         verdicts = self._snapshot.luns.verdicts if self._snapshot else ()
         return any(verdict.active for verdict in verdicts if verdict.map.uuid == wwid)
 
-    def _devices(self, snapshot: Snapshot) -> Devices:
+    def _devices(self, snapshot: NodeReading) -> Devices:
         now, uptime = time.time(), time.monotonic()
         earlier = self._earlier if uptime <= self._earlier_until else None
         sysfs, initiators = self._collector.sysfs, self._collector.initiators
@@ -229,7 +229,7 @@ class LogWatch:
         return None
 
 
-def _has_lost_devices(before: Snapshot, now: Snapshot) -> bool:
+def _has_lost_devices(before: NodeReading, now: NodeReading) -> bool:
     if before is now:
         return False
     return len(now.luns.verdicts) < len(before.luns.verdicts) or len(now.luns.facts.ports) < len(

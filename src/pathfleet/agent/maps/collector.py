@@ -38,8 +38,8 @@ from pathfleet.core.matrix.leaving import Leaving
 from pathfleet.core.report import node_luns
 from pathfleet.core.report.fabric import Initiator, Pair, portal_of
 from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.report import NO_MAP
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.traffic.rates import IDLE, Rates
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, SettingsError
 from pathfleet.system.fabric.nvme import Namespaces
@@ -49,8 +49,6 @@ from pathfleet.system.maps.uevents import Uevent
 from pathfleet.system.process.deadlines import waited
 from pathfleet.system.process.state_file import written
 from pathfleet.system.use.mount_changes import ended_file_systems
-
-__all__ = ["Collector", "Daemonlike", "Snapshot"]
 
 log = logging.getLogger(__name__)
 
@@ -116,11 +114,11 @@ class Collector:
         self._last_accepted: Counts | None = None
         #: The last result, its part from multipathd, its LUNs, and the last known verdicts of any source
         #: with their `Facts.devices`.
-        self._whole: Snapshot | None = None
-        self._of_maps = self._luns = Snapshot(Daemon.NOT_RESPONDING)
+        self._whole: NodeReading | None = None
+        self._of_maps = self._luns = NodeReading(Daemon.NOT_RESPONDING)
         self._judged: tuple[tuple[Verdict, ...] | None, frozenset[str] | None] = None, None
         #: The last reading in which multipathd responded.
-        self._last: Snapshot | None = None
+        self._last: NodeReading | None = None
         #: Until a sample has had the maps of multipathd, the samples need those of the kernel.
         self._needs_kernel_maps = traffic is not None
         self._kernel_maps: tuple[list[Map], dict[str, Port]] | None = None
@@ -150,7 +148,7 @@ class Collector:
         if self._connections:
             self._connections.note_logins(portals)
 
-    async def collect(self, on_demand: OnDemand | None = None) -> Snapshot:
+    async def collect(self, on_demand: OnDemand | None = None) -> NodeReading:
         """Return the current snapshot. It is the same object as before if nothing changed."""
         await self._expect_usual_paths(on_demand)
         maps = await self._read_maps(on_demand)
@@ -167,7 +165,7 @@ class Collector:
             self.traffic.reading = reading
         return reading
 
-    async def _read_namespaces(self, maps: Snapshot, on_demand: OnDemand | None) -> Snapshot | None:
+    async def _read_namespaces(self, maps: NodeReading, on_demand: OnDemand | None) -> NodeReading | None:
         """Return the NVMe namespaces, after the node has stopped expecting the unused ones that come on demand."""
         async with self._looking:
             if self._nvme.needs_look():
@@ -186,7 +184,7 @@ class Collector:
         self._nvme.known.reconsider(leaving)
         return self._nvme.snapshot(baseline)
 
-    def _joined(self, maps: Snapshot, nvme: Snapshot | None) -> Snapshot:
+    def _joined(self, maps: NodeReading, nvme: NodeReading | None) -> NodeReading:
         """Return one reading of maps and namespaces with their deadlines. It is the last one if neither changed."""
         unread = tuple(filter(None, (self._known.unread, self._nvme.known.unread, self._unread_baseline)))
         last = self._whole
@@ -202,11 +200,11 @@ class Collector:
 
     async def _with_connections(
         self,
-        reading: Snapshot,
+        reading: NodeReading,
         connections: NodeConnections,
         unusable: Mapping[str, frozenset[str]],
         on_demand: OnDemand | None,
-    ) -> Snapshot:
+    ) -> NodeReading:
         """Return a reading with the current connections. It is the same object if it already has them."""
         # failed paths without the failed connection under them would be a failure of the LUNs
         if reading is not self._whole or not connections.has_looked:
@@ -236,7 +234,7 @@ class Collector:
             logged_out = known.just_lost.intersection(over_iscsi)
             known.note_detached(logged_out.union(filter(connections.is_connected, known.lost)))
 
-    async def _with_detached(self, snapshot: Snapshot) -> Snapshot:
+    async def _with_detached(self, snapshot: NodeReading) -> NodeReading:
         """Return a snapshot with the `detached` LUNs that have no disks left."""
         if not self.publishes_detached:
             return snapshot
@@ -253,7 +251,7 @@ class Collector:
         for known in (self._known, self._nvme.known):
             known.reconsider(dict.fromkeys(known.detached.keys() & wwids, Leaving(is_detached=True, is_used=False)))
 
-    async def _measured(self, snapshot: Snapshot) -> Measured:
+    async def _measured(self, snapshot: NodeReading) -> Measured:
         """Return the verdicts on I/O. After a restart during a stall, the first report needs a sample."""
         if self.traffic is None:
             return UNMEASURED
@@ -272,7 +270,7 @@ class Collector:
             "protected": await asyncio.to_thread(self._kernel.flagged, devices, "ro"),
         }
 
-    async def _read_kernel_maps(self, maps: Snapshot) -> None:
+    async def _read_kernel_maps(self, maps: NodeReading) -> None:
         """Read the kernel's maps for the next sample, if multipathd has not worked since the agent started."""
         has_unknown_maps = maps.daemon is Daemon.NOT_RESPONDING or maps.unchecked_maps
         if has_unknown_maps and self._needs_kernel_maps and self._kernel_maps is None:
@@ -320,7 +318,7 @@ class Collector:
         """Sample the I/O of the last known paths. Return whether the verdicts to publish changed."""
         return self._whole is not None and await self._sample(self._whole)
 
-    async def _sample(self, snapshot: Snapshot) -> bool:
+    async def _sample(self, snapshot: NodeReading) -> bool:
         if self.traffic is None or self._connections is None:
             return False
         before, complete = self.traffic.measured, not snapshot.failing
@@ -355,7 +353,7 @@ class Collector:
         self.pathless.see_disks(maps)
         return {wwid: device.dm for wwid, device in maps.items()}
 
-    async def _read_maps(self, on_demand: OnDemand | None) -> Snapshot:
+    async def _read_maps(self, on_demand: OnDemand | None) -> NodeReading:
         """Return the maps of multipathd and the lost ones, or the reason why multipathd lists none."""
         self._known.begin_reading()
         self.pathless.begin_reading()
@@ -367,7 +365,7 @@ class Collector:
         except CannotTell as error:
             devices = await self._kernel_devices()
             gone = self._known.all()
-            return Snapshot(
+            return NodeReading(
                 Daemon.NOT_RESPONDING, str(error), version=self._version, gone=gone, kernel_devices=devices
             )
         self.pathless.end_reading()
@@ -381,7 +379,7 @@ class Collector:
         self._last = reading
         return reading
 
-    async def _read_without_daemon(self, error: NotRunning) -> Snapshot:
+    async def _read_without_daemon(self, error: NotRunning) -> NodeReading:
         """Return the reading of a node on which multipathd does not run."""
         daemon = Daemon.NOT_INSTALLED if isinstance(error, NotInstalled) else Daemon.NOT_RUNNING
         devices = await self._kernel_devices()
@@ -392,9 +390,9 @@ class Collector:
         elif daemon is Daemon.NOT_RUNNING and not self._known.has_seen_maps:  # as after a boot
             marked = await self._without_map.marked({**self._known.lost, **self._known.last_seen()})
             gone = {**gone, **{wwid: map_ for wwid, map_ in marked.items() if map_.state == NO_MAP}}
-        return Snapshot(daemon, reason, gone=gone, unchecked_maps=len(devices), kernel_devices=devices)
+        return NodeReading(daemon, reason, gone=gone, unchecked_maps=len(devices), kernel_devices=devices)
 
-    async def _judge(self, maps: tuple[Map, ...]) -> Snapshot:
+    async def _judge(self, maps: tuple[Map, ...]) -> NodeReading:
         """Return a reading with the verdicts of these maps. It is the last one if maps, facts and version stay."""
         kernel_facts, forgotten = await self._kernel.look(maps, self._known.present)
         facts = msgspec.structs.replace(
@@ -418,7 +416,7 @@ class Collector:
             lun_arrays = arrays.arrays(lun.map for lun in verdicts)
             self._lasting = lasting
         self._maps = maps
-        return Snapshot(Daemon.RUNNING, None, verdicts, facts, version, arrays=lun_arrays)
+        return NodeReading(Daemon.RUNNING, None, verdicts, facts, version, arrays=lun_arrays)
 
     async def _lost_maps(self, on_demand: OnDemand | None) -> Reports:
         """Return the lost maps, after the node has stopped expecting the unused ones that come on demand."""
@@ -441,11 +439,11 @@ class Collector:
         if event.of_nvme:
             self._nvme.reader.expect_change()
 
-    def expected(self, snapshot: Snapshot) -> tuple[ExpectedLun, ...]:
+    def expected(self, snapshot: NodeReading) -> tuple[ExpectedLun, ...]:
         """Return the LUNs that are expected on the node because it had them."""
         return node_luns.luns(snapshot.luns.verdicts, {**self._known.lost, **self._nvme.known.lost}, self._accepted())
 
-    async def accept(self, snapshot: Snapshot, wwids: Collection[str] | None) -> tuple[ExpectedLun, ...]:
+    async def accept(self, snapshot: NodeReading, wwids: Collection[str] | None) -> tuple[ExpectedLun, ...]:
         """Accept the current maps and paths of these LUNs, or of all. Return what was expected before.
 
         Skips LUNs that the node never had. Raises SettingsError, CannotTell.
@@ -473,7 +471,7 @@ class Collector:
             await self._connections.forget_ports(ports)
         log.info("ports-forgotten ports=%s", ",".join(ports))
 
-    async def keep(self, snapshot: Snapshot) -> None:
+    async def keep(self, snapshot: NodeReading) -> None:
         """Write the current maps and their highest path counts to the state directory. Logs errors."""
         await self._kept("failures", self.failures.keep())
         luns = snapshot.luns

@@ -16,7 +16,7 @@ from pathfleet.core.maps.deadlines import DRIFT_SECONDS
 from pathfleet.core.maps.health import Hold, judge_all
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.maps.nvme import ENDING_STATES, Association, with_surplus_as_standby
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import GUEST, Users
 from pathfleet.system.fabric.nvme import Namespaces, Reading
 from pathfleet.system.process.state_file import KeptFile
@@ -50,7 +50,7 @@ class NvmeSource:
         #: The configured number of paths of the namespaces that have one.
         self.paths_expected: Mapping[str, int] = {}
         self._made_of: tuple[object, ...] = ()
-        self._snapshot: Snapshot | None = None
+        self._snapshot: NodeReading | None = None
         self._content = self._file.content
 
     def needs_look(self) -> bool:
@@ -88,11 +88,11 @@ class NvmeSource:
         if paths != self.paths_expected:
             self.paths_expected, self._made_of = paths, ()
 
-    def snapshot(self, baseline: Mapping[str, int]) -> Snapshot | None:
+    def snapshot(self, baseline: Mapping[str, int]) -> NodeReading | None:
         """Return the namespaces of the last look, as the same object if nothing changed. None without any NVMe."""
         reading, known = self._reading, self.known
         if reading.error:
-            return Snapshot(Daemon.NOT_RESPONDING, reading.error, gone=known.all())
+            return NodeReading(Daemon.NOT_RESPONDING, reading.error, gone=known.all())
         if (reading, baseline, known.lost, self._subsystems) != self._made_of:
             self._snapshot = self._judged(reading, baseline)
             self._made_of = reading, baseline, known.lost, self._subsystems
@@ -100,7 +100,7 @@ class NvmeSource:
             known.update(self._snapshot.verdicts, frozenset)
         return self._snapshot
 
-    def _judged(self, reading: Reading, baseline: Mapping[str, int]) -> Snapshot | None:
+    def _judged(self, reading: Reading, baseline: Mapping[str, int]) -> NodeReading | None:
         facts = replace(reading.facts, baseline=baseline)
         namespaces = tuple(
             with_surplus_as_standby(lun, self.paths_expected.get(lun.uuid)) for lun in reading.namespaces
@@ -113,7 +113,7 @@ class NvmeSource:
         dead = self._dead(reading)
         if not (reading.controllers or reading.namespaces or self.known.lost):
             return None
-        return Snapshot(
+        return NodeReading(
             Daemon.RUNNING,
             verdicts=verdicts,
             facts=facts,

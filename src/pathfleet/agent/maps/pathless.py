@@ -15,7 +15,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from pathfleet.core.report.examination import mark
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.storage.tasks import CountPaths, PathCounts
 from pathfleet.errors import PathfleetError, Refused, Unreachable
 from pathfleet.system.maps.sysfs import MapDevice
@@ -76,7 +76,7 @@ class PathlessMaps:
 
     async def follow_kernel(
         self,
-        snapshot: Callable[[], Snapshot | None],
+        snapshot: Callable[[], NodeReading | None],
         ask: Callable[[CountPaths], Awaitable[PathCounts]],
         wake: Callable[[], None],
     ) -> None:
@@ -147,5 +147,5 @@ class PathlessMaps:
         await self._file.write(_Content(self._boot, tuple(sorted(self._devices))))
 
 
-def _has_hidden_maps(snapshot: Snapshot | None) -> bool:
+def _has_hidden_maps(snapshot: NodeReading | None) -> bool:
     return snapshot is not None and bool(snapshot.kernel_devices)

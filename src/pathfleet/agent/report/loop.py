@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from pathfleet.__about__ import __version__
 from pathfleet.agent.boot.clock_steps import ClockSteps
-from pathfleet.agent.maps.collector import Collector, Snapshot
+from pathfleet.agent.maps.collector import Collector
 from pathfleet.agent.maps.on_demand import OnDemand
 from pathfleet.agent.report.publish import Publisher
 from pathfleet.agent.use.publisher import Reader, publish_last_users, read_last_users
@@ -29,6 +29,7 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import Users
 from pathfleet.core.traffic.document import INTERVAL
 from pathfleet.errors import CannotTell, NotRunning, PathfleetError, StoreError
@@ -100,7 +101,7 @@ class Agent:
         on_uevent: Callable[[Uevent], None] = lambda _: None,
         on_demand: OnDemand | None = None,
         is_large: Callable[[], bool] = lambda: False,
-        on_snapshot: Callable[[Snapshot], None] = lambda _: None,
+        on_snapshot: Callable[[NodeReading], None] = lambda _: None,
         users: Reader | None = None,
         keep_users: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
@@ -121,7 +122,7 @@ class Agent:
         self._on_snapshot = on_snapshot
         self._on_demand = on_demand or OnDemand(store)
         #: The last reading, None before the first one.
-        self.snapshot: Snapshot | None = None
+        self.snapshot: NodeReading | None = None
         self._start = int(time.time())
         boot_id, is_new = collector.boot
         self._publisher = Publisher(
@@ -142,7 +143,7 @@ class Agent:
         self.store_error: str | None = None
         self._looked = asyncio.Event()
         self._seen: str | None = None
-        self._summarized: Snapshot | None = None
+        self._summarized: NodeReading | None = None
         self._is_service = False
 
     async def run(self) -> None:
@@ -232,7 +233,7 @@ class Agent:
         """When it started, in epoch seconds."""
         return self._start
 
-    def info(self, snapshot: Snapshot) -> NodeInfo:
+    def info(self, snapshot: NodeReading) -> NodeInfo:
         """Return what the node publishes about itself with a reading."""
         info = snapshot.info(self._start, __version__)
         has_stepped = self._clock_steps.has_stepped_recently()
@@ -244,7 +245,7 @@ class Agent:
         self._publisher.overtake(snapshot, users)
         self._looked.set()
 
-    async def _collect(self) -> Snapshot:
+    async def _collect(self) -> NodeReading:
         async with self._collecting:
             began = int(time.time())
             self.snapshot = await self._collector.collect(self._on_demand)
@@ -253,7 +254,7 @@ class Agent:
             self._on_snapshot(self.snapshot)
             return self.snapshot
 
-    async def once(self) -> tuple[Snapshot, bool]:
+    async def once(self) -> tuple[NodeReading, bool]:
         """Collect and publish once. Return the snapshot and whether the store accepted all of it."""
         async with self._store:
             await self._store.alive()
@@ -282,7 +283,7 @@ class Agent:
         await self._collector.forget_ports(ports)
         self._wake.set()
 
-    def _running(self) -> Snapshot:
+    def _running(self) -> NodeReading:
         """Return the last snapshot. Raises NotRunning or CannotTell if it has no maps because of multipathd."""
         found = self.snapshot
         if found is None:
@@ -301,7 +302,7 @@ class Agent:
         if self._publisher.misses(stored):
             self._wake.set()
 
-    async def _cycle(self) -> tuple[Snapshot, bool]:
+    async def _cycle(self) -> tuple[NodeReading, bool]:
         async with self._looking:
             snapshot = await self._collect()
             self._notifier.watchdog()
@@ -404,7 +405,7 @@ class Agent:
             return error
         return None
 
-    def _say(self, snapshot: Snapshot) -> None:
+    def _say(self, snapshot: NodeReading) -> None:
         """Log the summary if it changed, and show it in systemd's status."""
         if self._seen and snapshot is self._summarized:
             return
@@ -416,7 +417,7 @@ class Agent:
             self._notifier.status(line)
 
 
-def summary(snapshot: Snapshot) -> str:
+def summary(snapshot: NodeReading) -> str:
     """Return a snapshot in one line."""
     if failing := snapshot.failing:
         return f"{failing.daemon.value}: {failing.reason}"

@@ -22,7 +22,7 @@ from pathfleet.core.report import boot, failed_io, node, nvme, proxmox, report, 
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.detail import Details, detail_of
 from pathfleet.core.report.node import NodeInfo
-from pathfleet.core.report.snapshot import Snapshot, contents
+from pathfleet.core.report.node_reading import NodeReading, contents
 from pathfleet.core.report.users import Users
 from pathfleet.core.use.ended import unusable_luns, without_released
 from pathfleet.core.wire.wire import Content
@@ -73,19 +73,19 @@ class Publisher:
         self._decoded: tuple[bytes | None, Users | None] = None, None
         self.failures = failures or Failures()
         #: A later reading than the one that is being published.
-        self._newer: Snapshot | None = None
+        self._newer: NodeReading | None = None
         self._has_read = False
         self._wall_clock = wall_clock
         self._store = store
         self._values = NodeValues(store, clock=clock, wall_clock=wall_clock)
         self._key = report.KEY
-        self._snapshot: Snapshot | None = None
+        self._snapshot: NodeReading | None = None
         self._info: NodeInfo | None = None
         self._details_of = Details(detail_of)
         self._clock_steps = ClockSteps()
         self._contents: dict[str, Content | None] = {}
 
-    async def publish(self, snapshot: Snapshot, info: NodeInfo) -> bool:
+    async def publish(self, snapshot: NodeReading, info: NodeInfo) -> bool:
         """Write the values that are due. Return whether the store has all of them. Never raises."""
         self._info = info
         self._newer = None
@@ -99,7 +99,7 @@ class Publisher:
             self.failures.note_published(int(self._wall_clock()))
         return is_published
 
-    def overtake(self, snapshot: Snapshot, known_users: Users | None) -> None:
+    def overtake(self, snapshot: NodeReading, known_users: Users | None) -> None:
         """Look for failed I/O in a reading that was made while `publish` may still wait with an earlier one."""
         self._newer = snapshot
         self.failures.see(snapshot, known_users, int(self._wall_clock()))
@@ -111,7 +111,7 @@ class Publisher:
                 async with asyncio.timeout(_LEAVE_SECONDS):
                     await self._values.write(node.KEY, node.content(replace(self._info, stopped=True)))
 
-    async def _publish(self, snapshot: Snapshot, info: NodeInfo) -> bool:
+    async def _publish(self, snapshot: NodeReading, info: NodeInfo) -> bool:
         try:
             stored = await self._read()
         except Exception as error:  # noqa: BLE001 - no error of a store may end the loop
@@ -144,7 +144,7 @@ class Publisher:
                 self._on_delay()
         return not unwritten
 
-    def _take(self, snapshot: Snapshot) -> None:
+    def _take(self, snapshot: NodeReading) -> None:
         fresh = contents(snapshot, self._key, self._details_of)
         self.is_behind = self._is_large() and self._pacing.waits(snapshot, fresh, self._clock())
         if self.is_behind:
@@ -154,7 +154,7 @@ class Publisher:
             fresh = {key: fresh[key] for key in (nvme.FABRIC_KEY, report.FABRIC_KEY) if key in fresh} | fresh
         self._snapshot, self._contents = snapshot, fresh
 
-    def _failed_io(self, snapshot: Snapshot, info: NodeInfo, stored: Mapping[str, bytes]) -> Content | None:
+    def _failed_io(self, snapshot: NodeReading, info: NodeInfo, stored: Mapping[str, bytes]) -> Content | None:
         """Return the content of the value about failed I/O, None without any."""
         now, has_read, self._has_read = int(self._wall_clock()), self._has_read, True
         with suppress(Malformed):
@@ -174,7 +174,7 @@ class Publisher:
                 self._decoded = self._users, users.decode(self._users)
         return self._decoded[1]
 
-    async def _withdraw_users(self, snapshot: Snapshot) -> None:
+    async def _withdraw_users(self, snapshot: NodeReading) -> None:
         """Take users off the lost LUNs that they have released, before the report. Reading them again takes long."""
         released, known = self.failures.last_users.memory.released, self._stored_users()
         if not released or known is None or known.cut:
@@ -231,14 +231,14 @@ class Publisher:
         self._values.forget(lambda key: key == report.KEY or report.is_chunk(key))
 
 
-def _has_lost_paths(before: Snapshot, now: Snapshot) -> bool:
+def _has_lost_paths(before: NodeReading, now: NodeReading) -> bool:
     """Return whether the connections are those of the same LUNs, which have fewer usable paths now."""
     if not (before.connections and now.connections) or before.connections["of"] != now.connections["of"]:
         return False
     return sum(lun.active for lun in now.luns.verdicts) < sum(lun.active for lun in before.luns.verdicts)
 
 
-def _leftovers(unwanted: set[str], snapshot: Snapshot) -> set[str]:
+def _leftovers(unwanted: set[str], snapshot: NodeReading) -> set[str]:
     """Return the keys to remove. The last values of a source stay while a reading cannot replace them."""
     leftovers = {key for key in unwanted if report.is_chunk(key, report.EXPECTED_KEY)}
     if snapshot.daemon is not Daemon.NOT_RESPONDING:
@@ -266,7 +266,7 @@ class Pacing:
         self._written: object = None
         self._gist: object = None
 
-    def waits(self, snapshot: Snapshot, contents: object, now: float) -> bool:
+    def waits(self, snapshot: NodeReading, contents: object, now: float) -> bool:
         """Return whether a reading with these contents waits. Otherwise it counts as written."""
         if contents != self._read:
             self._read, self._read_at = contents, now
@@ -278,7 +278,7 @@ class Pacing:
         return is_waiting
 
 
-def _gist(snapshot: Snapshot) -> object:
+def _gist(snapshot: NodeReading) -> object:
     """Return whether all LUNs are optimal, and which cannot be used."""
     luns = snapshot.luns
     others = [each for each in luns.verdicts if each.health is not Health.OPTIMAL]

@@ -19,7 +19,7 @@ from pathfleet.core.report import examination, failed_io, node, users
 from pathfleet.core.report import log as _log
 from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.log import NodeLog
-from pathfleet.core.report.snapshot import Snapshot, contents
+from pathfleet.core.report.node_reading import NodeReading, contents
 from pathfleet.core.report.users import Users
 from pathfleet.core.use.ended import unusable_luns, without_released
 from pathfleet.core.wire import wire
@@ -104,14 +104,14 @@ class OwnReport:
         self._users_expire_at = 0.0
         self.has_new_users.set()
 
-    def _has_blocked_writer(self, snapshot: Snapshot) -> bool:
+    def _has_blocked_writer(self, snapshot: NodeReading) -> bool:
         """Return whether a LUN is read-only under a user that writes to it."""
         if self._users is None:
             return False
         read_only = (verdict.map.uuid for verdict in snapshot.luns.verdicts if verdict.map.write_prot == "ro")
         return any(user.writes(wwid) for wwid in read_only for user in self._users.users)
 
-    def _may_have_only_size_zero(self, snapshot: Snapshot) -> bool:
+    def _may_have_only_size_zero(self, snapshot: NodeReading) -> bool:
         """Return whether all paths that multipathd counts as usable for a LUN may have size 0."""
         examined = self._with_size_zero()
         if examined is None:
@@ -156,7 +156,7 @@ class OwnReport:
             self._encoded_from = inputs
         return self._values
 
-    def _encode(self, snapshot: Snapshot, now: int) -> dict[str, bytes]:
+    def _encode(self, snapshot: NodeReading, now: int) -> dict[str, bytes]:
         info = self._agent().info(snapshot)
         by_key = contents(snapshot) | {node.KEY: node.content(info)}
         if failed := self._failures.published:

@@ -16,8 +16,8 @@ from pathfleet.cluster.platform.platform import Platform
 from pathfleet.cluster.view.live import Live, NoView
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.leaving import plugin_luns
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.plugin_disks import PluginDisk
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, RESUMED, Users
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.use.ended import unusable_luns
@@ -99,7 +99,7 @@ class PluginDisks:
         """Return a reading of the users with the records of this node."""
         return replace(users, plugin_disks=self._own)
 
-    async def learn_from(self, users: Users, snapshot: Snapshot) -> Users:
+    async def learn_from(self, users: Users, snapshot: NodeReading) -> Users:
         """Update the records from a reading of the users, and return it with them."""
         if self._platform.has_guests and users.by_open_devices and not snapshot.failing:
             with suppress(StoreError):  # the next reading tries again
@@ -111,19 +111,19 @@ class PluginDisks:
         await self._keep()
         return self.added_to(users)
 
-    def _note_failures(self, users: Users, snapshot: Snapshot) -> None:
+    def _note_failures(self, users: Users, snapshot: NodeReading) -> None:
         self._used = users.used_luns.intersection(disk.wwid for disk in self._own)
         deleted = {disk.wwid for disk in self._own if not disk.volumes}
         self._failed = ((self._failed | self._used) & unusable_luns(snapshot)) - deleted
 
-    def _copy_records(self, snapshot: Snapshot) -> None:
+    def _copy_records(self, snapshot: NodeReading) -> None:
         if columns := self._columns():
             copies = {disk.wwid: disk for disk in self._copies if disk.wwid in snapshot.luns.gone}
             published = plugin_luns(columns)
             copies |= {wwid: published[wwid] for wwid in published.keys() & snapshot.devices.keys()}
             self._copies = tuple(copies[wwid] for wwid in sorted(copies.keys() - {disk.wwid for disk in self._own}))
 
-    async def _follow(self, users: Users, snapshot: Snapshot) -> None:
+    async def _follow(self, users: Users, snapshot: NodeReading) -> None:
         storages = self._live.files.storages.storages if self._live.ready else await self._platform.storages()
         if not (self._own or any(storage.is_plugin for storage in storages.values())):
             return
@@ -136,7 +136,7 @@ class PluginDisks:
             await self._learn(users, snapshot, storages)
             self._learned_from, self._revision = inputs, revision
 
-    async def _learn(self, users: Users, snapshot: Snapshot, storages: Mapping[str, Storage]) -> None:
+    async def _learn(self, users: Users, snapshot: NodeReading, storages: Mapping[str, Storage]) -> None:
         from pathfleet.core.view.luns.plugin_disks import DiskClues, learn  # noqa: PLC0415 - only plug-ins need it
 
         if guests := await self._platform.guests():

@@ -19,7 +19,7 @@ from pathfleet.core.maps.maps import Map
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.maps.timers import Timers
 from pathfleet.core.report.fabric import Initiator, Pair, portal_of
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.traffic import link_errors, siblings
 from pathfleet.core.traffic.document import INTERVAL, POINTS, ConnectionIo, LunIo, NodeIo, Pace, PathIo, Series
 from pathfleet.core.traffic.link_errors import Errors
@@ -92,7 +92,7 @@ class Traffic:
         self._pauses: Mapping[Pair, int | None] = {}
         self._speeds: Mapping[str, float] = {}
         #: The newest reading. It can lose its last paths between two samples.
-        self.reading: Snapshot | None = None
+        self.reading: NodeReading | None = None
         self._offset = 0.0
         self._found = self.measured = UNMEASURED
         #: The known rates of connections in the last sample.
@@ -133,7 +133,7 @@ class Traffic:
         self._paths.assume(maps, ports)
 
     def sample(
-        self, luns: Snapshot, ports: Iterable[Initiator], *, complete: bool = True, disks: Iterable[Unmapped] = ()
+        self, luns: NodeReading, ports: Iterable[Initiator], *, complete: bool = True, disks: Iterable[Unmapped] = ()
     ) -> None:
         """Read the counters of these LUNs, ports and `disks` without a map. Blocks, so call it in a thread.
 

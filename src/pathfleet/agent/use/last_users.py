@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.maps.maps import Map
 from pathfleet.core.report.log_events import Event
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import CRASHED, FORMER, GROUP, GUEST, PROGRAM, FileSystem, User, Users
 from pathfleet.core.use.ended import (
     Memory,
@@ -85,14 +85,14 @@ class LastUsers:
         self.memory = Memory(Users(ended=tuple(ended)), seen_at, last_guests=stored.last_guests)
         self._kept = self.memory
         self._lock = threading.Lock()
-        self._snapshot: Snapshot | None = None
+        self._snapshot: NodeReading | None = None
         self._unusable = frozenset[str]()
         #: By device, until when a reading of the maps may lack its failure.
         self._failing_until: dict[str | None, float] = {}
         self._overtaken: dict[str | None, _Overtaken] = {}
         self._exits: dict[User, Exit] = {}
         #: The last reading of the maps, which may not be published yet.
-        self._collected: Snapshot | None = None
+        self._collected: NodeReading | None = None
         #: Whether a disk exists now.
         self.is_alive: Callable[[str], bool] = lambda _: True
         self.order = Order(lambda user: user in self.memory.released, self._release)
@@ -102,7 +102,7 @@ class LastUsers:
         """The programs that have lately exited after a failed read."""
         return frozenset(user for user, exit_ in self._exits.items() if exit_.follows_failed_read(self.order.lines))
 
-    def _note_exits(self, programs: Iterable[User], snapshot: Snapshot | None, now: float) -> None:
+    def _note_exits(self, programs: Iterable[User], snapshot: NodeReading | None, now: float) -> None:
         """Note that programs are gone, unless that is known. The caller has the lock."""
         devices = snapshot.devices if snapshot else {}
         exits = {user: Exit(now, frozenset(filter(None, map(devices.get, user.luns)))) for user in programs}
@@ -158,7 +158,7 @@ class LastUsers:
             self.memory = with_released(self.memory, set(users) - self.failed_programs, time.monotonic())
         self.wants_reading.set()
 
-    async def wait_for_order(self, snapshot: Snapshot, ended: Ended) -> None:
+    async def wait_for_order(self, snapshot: NodeReading, ended: Ended) -> None:
         """Hold back a new reading of the maps while it is unknown whether users left its lost LUNs in time."""
         before, self._collected = self._collected, snapshot
         if before is None or before is snapshot:
@@ -173,14 +173,14 @@ class LastUsers:
     def _is_failing(self, device: str | None) -> bool:
         return time.monotonic() < self._failing_until.get(device, 0.0)
 
-    def see(self, snapshot: Snapshot) -> None:
+    def see(self, snapshot: NodeReading) -> None:
         """Add a reading of the maps."""
         self._snapshot = snapshot
         before, self._unusable = self._unusable, unusable_luns(snapshot)
         if self._unusable - before:
             self.wants_reading.set()
 
-    def see_mounts(self, places: Container[str], snapshot: Snapshot, is_alive: Callable[[str], bool]) -> bool:
+    def see_mounts(self, places: Container[str], snapshot: NodeReading, is_alive: Callable[[str], bool]) -> bool:
         """Add a look at the mount points, and return whether it changes anything. Any thread may call it."""
 
         def works(wwid: str) -> bool:
@@ -193,7 +193,7 @@ class LastUsers:
             before, self.memory = self.memory, with_mounts(self.memory, places, works, time.monotonic())
             return self.memory.released != before.released
 
-    def completed(self, users: Users, snapshot: Snapshot, began: float | None = None) -> Users:
+    def completed(self, users: Users, snapshot: NodeReading, began: float | None = None) -> Users:
         """Add a reading of the users, and return it with those that have ended. Any thread may call it."""
         failing = [wwid for wwid, device in snapshot.devices.items() if self._is_failing(device)]
         last = self.memory.last
@@ -217,7 +217,7 @@ class LastUsers:
             self.order.see_users(users, began)
             return self.memory.last
 
-    def _removed_under(self, left: Iterable[User], snapshot: Snapshot) -> list[str]:
+    def _removed_under(self, left: Iterable[User], snapshot: NodeReading) -> list[str]:
         """Return the LUNs of these users whose disk is gone. A busy agent can read users before it hears that."""
         wwids = {wwid for user in left for wwid in user.luns}.intersection(snapshot.devices)
         return [wwid for wwid in wwids if not self.is_alive(snapshot.devices[wwid])]
@@ -333,7 +333,7 @@ class Order:
         return has_released
 
 
-async def follow_unmounts(last_users: LastUsers, snapshot: Callable[[], Snapshot | None], sysfs: Sysfs) -> None:
+async def follow_unmounts(last_users: LastUsers, snapshot: Callable[[], NodeReading | None], sysfs: Sysfs) -> None:
     """Tell `last_users` of each change of the mounts on LUNs, until cancelled.
 
     That tells an admin's unmount from the one with which systemd follows the loss of a disk.

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent.use.contents import ContentsPublisher
 from pathfleet.core.report import node, users
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import User, Users
 from pathfleet.core.use.ended import unusable_luns, with_ended, without_released
 from pathfleet.errors import PathfleetError
@@ -28,9 +28,9 @@ _STEP_SECONDS: Final = 2.0
 
 async def publish_users(
     store: Store,
-    snapshot: Callable[[], Snapshot | None],
+    snapshot: Callable[[], NodeReading | None],
     read: Reader,
-    complete: Callable[[Users, Snapshot], Awaitable[Users]] | None = None,
+    complete: Callable[[Users, NodeReading], Awaitable[Users]] | None = None,
     wake: asyncio.Event | None = None,
     *,
     contents: ContentsPublisher | None = None,
@@ -61,7 +61,7 @@ async def publish_users(
                     await contents.publish(store, stored, node.decode(stored[node.KEY]).start, found.contents)
 
 
-async def read_last_users(snapshot: Snapshot, read: Reader) -> Users:
+async def read_last_users(snapshot: NodeReading, read: Reader) -> Users:
     """Return the users that are left when the agent stops. Those that the shutdown has ended need no LUN."""
     devices = {**snapshot.kernel_devices, **snapshot.devices}
     return replace(await deadlines.begun(partial(read, devices)), ended=())
@@ -72,7 +72,7 @@ async def publish_last_users(store: Store, last_users: Users) -> None:
     await _publish(store, await store.values(store.node or ""), last_users)
 
 
-async def _namespaces_change(snapshot: Callable[[], Snapshot | None], seconds: float, wake: asyncio.Event) -> bool:
+async def _namespaces_change(snapshot: Callable[[], NodeReading | None], seconds: float, wake: asyncio.Event) -> bool:
     """Wait for this time, or until a namespace comes or goes. Its users cannot be read once it is gone."""
 
     def namespaces() -> int:

@@ -12,7 +12,7 @@ from pathfleet.cli.maps.maps import exit_code, print_maps, warn_unchecked
 from pathfleet.cli.terminal import render
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import report
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.features.audit import replay
 from pathfleet.features.audit.bundle.model import LACKS, SIZE_LIMIT, Capture
 from pathfleet.features.audit.outputs import recognition
@@ -46,7 +46,7 @@ def inspect(ctx: click.Context, file: str, at: int | None, output: str) -> None:
     capture = _capture(file)
     is_unread = capture.unread or (capture.trouble and (output == "wire" or not capture.luns))
     snapshot = (
-        Snapshot(Daemon.NOT_RESPONDING, capture.trouble) if is_unread else replay.snapshot(capture, replay.Peers())
+        NodeReading(Daemon.NOT_RESPONDING, capture.trouble) if is_unread else replay.snapshot(capture, replay.Peers())
     )
     lacks = (f"not examined: {LACKS[key][0]}" for key in _SHOWN if key in capture.lacks)
     found = replace(snapshot.answer(), unchecked=() if is_unread else (*(each.why for each in capture.doubts), *lacks))

@@ -13,7 +13,7 @@ from pathfleet.agent.maps import own_maps
 from pathfleet.cli.client import this_node
 from pathfleet.cluster.view import live
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.errors import CannotTell, PathfleetError, SettingsError, StoreError
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.survey import survey
@@ -47,7 +47,7 @@ def import_(ctx: click.Context, to: Path | None) -> None:
     click.echo(f"wrote {len(topology.luns)} LUNs; start the lab with {start}")
 
 
-async def _snapshots(current: Settings) -> tuple[Snapshot, list[Column]]:
+async def _snapshots(current: Settings) -> tuple[NodeReading, list[Column]]:
     """Return this node's snapshot and the reports of the other nodes."""
     snapshot = await own_maps.collector(current).collect()
     try:

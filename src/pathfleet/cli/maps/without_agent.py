@@ -15,7 +15,7 @@ from pathfleet.cluster.doctor.accept import cover_following, not_covered
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 
@@ -31,7 +31,7 @@ def unread_state(current: Settings) -> Sequence[str]:
     return asyncio.run(_read_here(current))[1].unread_state
 
 
-async def _read_here(current: Settings) -> tuple[Collector, Snapshot]:
+async def _read_here(current: Settings) -> tuple[Collector, NodeReading]:
     collector = own_maps.collector(current, remembers=True)
     snapshot = await collector.collect()
     if snapshot.daemon is not Daemon.RUNNING:

@@ -10,11 +10,11 @@ from pathlib import Path
 import click
 
 from pathfleet.agent.maps import own_maps
-from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.agent.report.loop import Agent, summary
 from pathfleet.cli.client import this_node
 from pathfleet.cli.maps.maps import exit_code
 from pathfleet.cli.services import logs
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.errors import StoreError
 from pathfleet.member import Member
 from pathfleet.settings import Settings
@@ -55,7 +55,7 @@ def agent(ctx: click.Context, *, once: bool) -> None:
     ctx.exit(exit_code(snapshot.answer()))
 
 
-async def _once(current: Settings) -> tuple[Snapshot, bool]:
+async def _once(current: Settings) -> tuple[NodeReading, bool]:
     store = open_store(current.store_url, node=current.node, do=Executor(Path(current.executor_socket)).do)
     collector = own_maps.collector(current, remembers=True)
     collector.traffic = None  # one reading takes no samples, so it could never end a stored verdict

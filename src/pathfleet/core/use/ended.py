@@ -25,7 +25,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.maps.nvme import is_namespace
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import FORMER, GROUP, GUEST, MOUNT, POOL, PROGRAM, User, Users
 
 #: A shutdown can stop guests this long before the agent.
@@ -64,7 +64,7 @@ class Memory(Struct, frozen=True):
         return {_plain(base), *(user for users in shared for user in users if user.kind in (GUEST, PROGRAM))}
 
 
-def without_records(snapshot: Snapshot) -> Memory:
+def without_records(snapshot: NodeReading) -> Memory:
     """Return the first memory of an agent that cannot read its records. Each LUN that it lacks may have had users."""
     lacking = unusable_luns(snapshot).union(snapshot.gone, snapshot.nvme.gone if snapshot.nvme else ())
     return Memory(Users(ended=(User(FORMER, _UNKNOWN_USER, lacking),)))
@@ -101,7 +101,9 @@ def with_mounts(memory: Memory, places: Container[str], works: Callable[[str], b
     return replace(memory, released=released)
 
 
-def remembered(memory: Memory, current: Users, snapshot: Snapshot, now: float, failing: Iterable[str] = ()) -> Memory:
+def remembered(
+    memory: Memory, current: Users, snapshot: NodeReading, now: float, failing: Iterable[str] = ()
+) -> Memory:
     """Return the memory after a further reading, which began at the monotonic time `now`.
 
     `failing`: the LUNs that have just failed, which the snapshot may not show yet.
@@ -136,7 +138,7 @@ def remembered(memory: Memory, current: Users, snapshot: Snapshot, now: float, f
     return Memory(last, seen_at, since, released, last_guests)
 
 
-def _last_guests(before: Mapping[str, str], current: Users, snapshot: Snapshot) -> dict[str, str]:
+def _last_guests(before: Mapping[str, str], current: Users, snapshot: NodeReading) -> dict[str, str]:
     """Return the guest that used each namespace last. An array can withdraw one without any step on the node."""
     guests = dict(before)
     if not snapshot.failing:
@@ -199,7 +201,7 @@ def with_ended(current: Users, before: Iterable[User], unusable: frozenset[str])
     return replace(current, ended=tuple(User(*key, luns) for key, luns in sorted(left.items()) if luns))
 
 
-def unusable_luns(snapshot: Snapshot) -> frozenset[str]:
+def unusable_luns(snapshot: NodeReading) -> frozenset[str]:
     """Return the LUNs that a node has lost, or to which it has no path."""
     pathless = (verdict.map.uuid for verdict in snapshot.luns.verdicts if not verdict.active)
     return frozenset((*snapshot.luns.gone, *pathless))

@@ -25,8 +25,8 @@ from pathfleet.core.report import detail, examination, failed_io, log, lun_conte
 from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.report.fabric import UNREADABLE, Initiator
 from pathfleet.core.report.lun_contents import LunContents
+from pathfleet.core.report.node_reading import NodeReading, contents
 from pathfleet.core.report.report import NO_MAP, MapReport
-from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.text.words import count
 from pathfleet.core.wire import wire
 from pathfleet.features.audit.bundle import boot
@@ -68,7 +68,7 @@ class Peers:
         return capture.sizes.get(lun.sysfs) or self._exact.get((lun.uuid, shown)) or topology.about(shown)
 
 
-def snapshot(capture: Capture, peers: Peers, before: Capture | None = None) -> Snapshot:
+def snapshot(capture: Capture, peers: Peers, before: Capture | None = None) -> NodeReading:
     """Return the LUNs of a capture. Those that the node had `before` are expected, if the capture could show them."""
     sizes = {lun.sysfs: size for lun in capture.luns if (size := peers.size(capture, lun))}
     siblings = {wwid: most for wwid, most in scsi.paths_of_siblings(capture).items() if wwid in peers.paths}
@@ -78,12 +78,12 @@ def snapshot(capture: Capture, peers: Peers, before: Capture | None = None) -> S
     facts = Facts(sizes, capture.ports, capture.kernel, expected, mixed=scsi.mixed(capture))
     had = comparable(before, capture) if before else replace(capture, maps=(), namespaces=(), doubts=())
 
-    def source(now: tuple[Map, ...], then: tuple[Map, ...], *, native: bool) -> Snapshot:
+    def source(now: tuple[Map, ...], then: tuple[Map, ...], *, native: bool) -> NodeReading:
         then = (*then, *(_lun(each) for each in had.doubts if each.native == native))
         gone = _gone(then, {lun.uuid for lun in capture.luns})
         unknown = (Verdict(_lun(each), Health.UNKNOWN, 0, 0) for each in doubted.values() if each.native == native)
         verdicts = (*judge_all((lun for lun in now if lun.uuid not in doubted), facts), *unknown)
-        return Snapshot(Daemon.RUNNING, None, verdicts, facts, gone=gone, arrays=arrays.arrays(now))
+        return NodeReading(Daemon.RUNNING, None, verdicts, facts, gone=gone, arrays=arrays.arrays(now))
 
     nqns = {each.association.hostnqn for lun in capture.namespaces for each in lun.subsystem.controllers} - {""}
     nvme = replace(source(capture.namespaces, had.namespaces, native=True), host_nqns=tuple(sorted(nqns)))
@@ -216,7 +216,7 @@ class _Reader:
     def __init__(self, capture: Capture, now: int) -> None:
         self._capture, self.now = capture, now
 
-    def show(self, capture: Capture, of: Snapshot, connections: NodeConnections) -> wire.Content:
+    def show(self, capture: Capture, of: NodeReading, connections: NodeConnections) -> wire.Content:
         """Return the connections after the agent has watched a capture for a while."""
         self._capture, luns = capture, of.luns
         verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None

@@ -15,7 +15,7 @@ from pathfleet.agent.maps.collector import Collector
 from pathfleet.core.logs.binding import device_number
 from pathfleet.core.maps.health import usable
 from pathfleet.core.maps.ports import Port
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.errors import CannotTell
 from pathfleet.features.lookup.core.answer import NodeDevice
@@ -37,11 +37,11 @@ class DeviceNames:
         #: The sysfs with the PCI devices, which the collector of a demo lacks.
         self._hardware = hardware
         #: The last reading that had all LUNs, if there was one.
-        self._snapshot: Snapshot | None = None
+        self._snapshot: NodeReading | None = None
         #: The monotonic time at which each device left the readings, the oldest first.
         self._removed: dict[NodeDevice, float] = {}
 
-    def see(self, snapshot: Snapshot) -> None:
+    def see(self, snapshot: NodeReading) -> None:
         """Add a reading of the maps."""
         before = self._snapshot
         if before is snapshot or (before and snapshot.failing and not before.failing):
@@ -80,7 +80,7 @@ def _place(device: NodeDevice) -> tuple[object, ...]:
     return device.luns, device.initiator, device.target
 
 
-def _released_names(before: Snapshot, after: Snapshot) -> set[str]:
+def _released_names(before: NodeReading, after: NodeReading) -> set[str]:
     """Return the kernel's names that are gone, or that stand for another device now."""
     old_ports, ports = before.luns.facts.ports, after.luns.facts.ports
     if before.luns.verdicts == after.luns.verdicts and old_ports == ports:
@@ -93,7 +93,7 @@ def _released_names(before: Snapshot, after: Snapshot) -> set[str]:
     return paths | {name for _, name in before.devices.items() - after.devices.items()}
 
 
-def _reported(snapshot: Snapshot) -> Iterator[NodeDevice]:
+def _reported(snapshot: NodeReading) -> Iterator[NodeDevice]:
     """Yield the maps, namespaces and paths of a reading."""
     for verdict in snapshot.luns.verdicts:
         lun, wwids = verdict.map, (verdict.map.uuid,)
@@ -105,7 +105,7 @@ def _reported(snapshot: Snapshot) -> Iterator[NodeDevice]:
         yield NodeDevice(kind, lun.sysfs, wwids, alias="" if lun.name in (lun.uuid, lun.sysfs) else lun.name)
 
 
-def _current(sysfs: Sysfs, snapshot: Snapshot, name: str) -> list[NodeDevice]:
+def _current(sysfs: Sysfs, snapshot: NodeReading, name: str) -> list[NodeDevice]:
     """Return the devices that have a name now. It blocks."""
     devices = Devices(sysfs, snapshot, now=0, booted=0)
     reported = {device.name: device for device in _reported(snapshot)}
@@ -129,7 +129,7 @@ def _current(sysfs: Sysfs, snapshot: Snapshot, name: str) -> list[NodeDevice]:
     return matches
 
 
-def _ports_at(sysfs: Sysfs, snapshot: Snapshot, address: str) -> list[NodeDevice]:
+def _ports_at(sysfs: Sysfs, snapshot: NodeReading, address: str) -> list[NodeDevice]:
     """Return the NICs and SCSI hosts at a PCI address, the latter with the LUNs of their paths."""
     paths = [device for device in _reported(snapshot) if device.kind == "path"]
     ports = {}

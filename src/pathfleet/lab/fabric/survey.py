@@ -14,10 +14,10 @@ from typing import get_args
 import msgspec
 from msgspec import Struct
 
-from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.core.maps.health import Verdict
 from pathfleet.core.maps.nvme import Namespace
 from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.errors import SettingsError
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.san_file import ArrayEntry, ControllerEntry, HostEntry, LunEntry, PortEntry
@@ -36,7 +36,7 @@ class _Seen(Struct, frozen=True):
     best: bool
 
 
-def survey(node: str, snapshot: Snapshot, others: Sequence[Column]) -> Topology:
+def survey(node: str, snapshot: NodeReading, others: Sequence[Column]) -> Topology:
     """Return the topology. Raises SettingsError if no path has two known ports."""
     seen = [path for verdict in snapshot.luns.verdicts for path in _paths(verdict, snapshot)]
     if not seen:
@@ -67,7 +67,7 @@ def survey(node: str, snapshot: Snapshot, others: Sequence[Column]) -> Topology:
     )
 
 
-def _paths(verdict: Verdict, snapshot: Snapshot) -> Iterable[_Seen]:
+def _paths(verdict: Verdict, snapshot: NodeReading) -> Iterable[_Seen]:
     best = max((group.pri for group in verdict.map.path_groups), default=0)
     has_optimized = any(path.chk_st == "optimized" for group in verdict.map.path_groups for path in group.paths)
     for group in verdict.map.path_groups:
@@ -93,7 +93,7 @@ def _joined(pairs: Iterable[tuple[str, str]]) -> dict[str, int]:
 
 
 def _arrays(
-    seen: Sequence[_Seen], snapshot: Snapshot, switches: Mapping[str, str]
+    seen: Sequence[_Seen], snapshot: NodeReading, switches: Mapping[str, str]
 ) -> tuple[list[ArrayEntry], dict[str, tuple[str, str]]]:
     """Return the arrays, and the array and controller of each WWID."""
     parts = _joined((path.wwid, path.target) for path in seen)
@@ -165,7 +165,7 @@ def _nearest(version: str | None) -> Version:
 
 
 def _luns(
-    snapshot: Snapshot,
+    snapshot: NodeReading,
     owners: Mapping[str, tuple[str, str]],
     hosts: Sequence[str],
     reported: Mapping[str, set[str]],

@@ -4,7 +4,7 @@ from pathfleet.core.doctor.io_errors.reasons import arrays_by_lun
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.health import Facts, judge_all
 from pathfleet.core.maps.ports import Port
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from tests.core.tables import table
 from tests.replies import group, map_, path, reply
 
@@ -14,7 +14,7 @@ def arrays(targets):
     ports = {f"{wwid}-{target}": Port(target=target) for wwid, own in targets.items() for target in own}
     listed = (map_(wwid, group(*(path(f"{wwid}-{target}") for target in own))) for wwid, own in targets.items())
     facts = Facts(ports=ports)
-    keys = arrays_by_lun(Snapshot(maps.Daemon.RUNNING, None, judge_all(maps.decode(reply(*listed)), facts), facts))
+    keys = arrays_by_lun(NodeReading(maps.Daemon.RUNNING, None, judge_all(maps.decode(reply(*listed)), facts), facts))
     return {"".join(wwid for wwid in sorted(keys) if keys[wwid] == key) for key in keys.values()}
 
 

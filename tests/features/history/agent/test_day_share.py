@@ -5,7 +5,7 @@ import time
 
 from pathfleet.agent.traffic.meter import Traffic
 from pathfleet.core.maps.maps import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.features.history.agent.day_share import ShareMeter
 from pathfleet.features.load.core.totals import Totals
 from pathfleet.lab.host.traffic import LabCounters
@@ -29,6 +29,6 @@ async def test_a_share_has_the_time_up_to_the_last_sample(are_sampled, seconds):
     for is_sampled in are_sampled:
         await asyncio.sleep(60)
         if is_sampled:
-            traffic.sample(Snapshot(Daemon.RUNNING), ())
+            traffic.sample(NodeReading(Daemon.RUNNING), ())
         shares.append(meter.take().seconds["pve1"])
     assert shares == seconds

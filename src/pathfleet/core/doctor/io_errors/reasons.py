@@ -10,7 +10,7 @@ from pathfleet.core.maps.health import target_of
 from pathfleet.core.report.fabric import portal_of
 from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.log_events import Event
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 
 #: The one reason that is no kind of message.
 LOST_PATHS: Final = "lost-paths"
@@ -31,7 +31,7 @@ def reasons_of(value: FailedIo) -> frozenset[str]:
     return frozenset(reasons)
 
 
-def arrays_by_lun(snapshot: Snapshot) -> dict[str, str]:
+def arrays_by_lun(snapshot: NodeReading) -> dict[str, str]:
     """Return by WWID a key that the LUNs of one array share, as far as the paths of one node show that."""
     groups = DisjointSets()
     port_by_lun = {}

@@ -18,7 +18,7 @@ from pathfleet.core.maps.health import Facts, judge_all
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.log import VERSION, NodeLog
 from pathfleet.core.report.log_events import Event
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.features.audit.bundle.model import Capture, paths
 from pathfleet.features.audit.maps.subsystems import WHOLE, with_disk
 from pathfleet.features.audit.sysfs.tree import Tree
@@ -116,7 +116,7 @@ class _Devices:
             if name.startswith("dm-") and (number := self._sysfs.text(f"block/{name}/dev")):
                 self._by_number[number] = name
         facts = Facts(ports=capture.ports)
-        snapshot = Snapshot(Daemon.RUNNING, verdicts=tuple(judge_all(luns, facts)), facts=facts)
+        snapshot = NodeReading(Daemon.RUNNING, verdicts=tuple(judge_all(luns, facts)), facts=facts)
         initiators = tuple(session.initiator for session in (*capture.lost, *capture.sessions))
         # with `now` at 0, a device that the source's sysfs lacks is not taken for one that has just gone
         self._in_sysfs = Devices(self._sysfs, snapshot, initiators=initiators, now=0, booted=booted or 0)

@@ -22,7 +22,7 @@ from pathfleet.core.logs.lun_errors import LunError, are_near, is_unsupported, m
 from pathfleet.core.maps.health import Facts, Verdict, judge_all
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo, Unchecked, joined_events
 from pathfleet.core.report.log_events import Event
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import User
 from pathfleet.features.audit.bundle.model import Capture, LunMount
 from pathfleet.features.audit.bundle.users import users_in
@@ -34,7 +34,7 @@ _WARNED_SECONDS: Final = 7 * 86_400
 _Hit = tuple[LunError, list[User]]
 
 
-def failed_io_of(capture: Capture, snapshot: Snapshot, now: int) -> FailedIo | None:
+def failed_io_of(capture: Capture, snapshot: NodeReading, now: int) -> FailedIo | None:
     """Return the recent errors, with the earlier ones as unchecked. `now` is the time of the audit's view."""
     if not (capture.log or capture.stops):
         return None

@@ -21,7 +21,7 @@ from pathfleet.core.report.report import MapReport
 from pathfleet.core.wire.wire import VALUE_LIMIT, Content
 
 
-class Snapshot(Struct, frozen=True, dict=True):
+class NodeReading(Struct, frozen=True, dict=True):
     """The state of multipathd with a reason if it is not `running`, and the health of its maps.
 
     `gone` has the expected maps that are not in `verdicts`. If multipathd is not running, these are all maps, and
@@ -46,7 +46,7 @@ class Snapshot(Struct, frozen=True, dict=True):
     arrays: dict[str, str] = {}
     unchecked_maps: int = 0
     unread_state: tuple[str, ...] = ()
-    nvme: Snapshot | None = None
+    nvme: NodeReading | None = None
     host_nqns: tuple[str, ...] = ()
     dead: Mapping[str, str] = {}
     deadlines: Mapping[str, int] = {}
@@ -65,7 +65,7 @@ class Snapshot(Struct, frozen=True, dict=True):
         return self.nvme is not None and bool(self.nvme.verdicts or self.nvme.gone)
 
     @property
-    def failing(self) -> Snapshot | None:
+    def failing(self) -> NodeReading | None:
         """The source whose LUNs are unknown, None if all are known. A node with namespaces needs no multipathd."""
         is_absent = self.daemon is not Daemon.NOT_RESPONDING and not self.gone and not self.unchecked_maps
         if self.daemon is not Daemon.RUNNING and not (is_absent and self.has_namespaces):
@@ -73,14 +73,14 @@ class Snapshot(Struct, frozen=True, dict=True):
         return self.nvme and self.nvme.failing
 
     @cached_property
-    def luns(self) -> Snapshot:
+    def luns(self) -> NodeReading:
         """Verdicts, ports and lost LUNs of all sources that work. A namespace replaces a map with its WWID."""
         sources = [each for each in (self, self.nvme) if each and each.daemon is Daemon.RUNNING]
         if len(sources) < 2:
-            return replace(sources[0]) if sources else Snapshot(self.daemon)
+            return replace(sources[0]) if sources else NodeReading(self.daemon)
         maps, namespaces = sources
         native = {verdict.map.uuid for verdict in namespaces.verdicts}
-        return Snapshot(
+        return NodeReading(
             Daemon.RUNNING,
             verdicts=(*(each for each in maps.verdicts if each.map.uuid not in native), *namespaces.verdicts),
             facts=replace(
@@ -103,7 +103,7 @@ class Snapshot(Struct, frozen=True, dict=True):
 
     def info(self, start: int, release: str) -> NodeInfo:
         """Return what a node publishes about itself. Its agent of this `release` runs since `start`."""
-        nvme = self.nvme or Snapshot(Daemon.RUNNING)
+        nvme = self.nvme or NodeReading(Daemon.RUNNING)
         given_up = tuple(nvme.facts.given_up)
         lacking = frozenset[str]().union(*nvme.facts.given_up.values())
         return NodeInfo(
@@ -141,7 +141,7 @@ class Snapshot(Struct, frozen=True, dict=True):
 
 
 def contents(
-    snapshot: Snapshot, key: str = report.KEY, details_of: Details | None = None
+    snapshot: NodeReading, key: str = report.KEY, details_of: Details | None = None
 ) -> dict[str, Content | None]:
     """Return the content of each key in the order of writing. None clears a key, others keep their values.
 
@@ -158,7 +158,7 @@ def contents(
 
 
 def _of_source(
-    snapshot: Snapshot, key: str, expected_key: str, detail_key: str, details_of: Details | None = None
+    snapshot: NodeReading, key: str, expected_key: str, detail_key: str, details_of: Details | None = None
 ) -> dict[str, Content | None]:
     reported = _reported(snapshot, key, detail_key, details_of)
     if snapshot.gone:
@@ -169,7 +169,9 @@ def _of_source(
     return {**reported, expected_key: None}
 
 
-def _reported(snapshot: Snapshot, key: str, detail_key: str, details_of: Details | None) -> dict[str, Content | None]:
+def _reported(
+    snapshot: NodeReading, key: str, detail_key: str, details_of: Details | None
+) -> dict[str, Content | None]:
     if snapshot.daemon is Daemon.NOT_RESPONDING:
         return {}
     if not snapshot.verdicts:
