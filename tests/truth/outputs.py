@@ -21,7 +21,7 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.api.client.client import Client
 from pathfleet.api.metrics.metrics import Cluster, Scrape
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.maps.maps import Daemon
@@ -109,7 +109,7 @@ class Recorded(WatchedHistory):
         if not first.exists():
             first.write_bytes(now.read_bytes())
         with pytest.MonkeyPatch.context() as patch, without_threads():
-            patch.setattr(Peers, "facts", staticmethod(self._facts))
+            patch.setattr(ClusterNodes, "facts", staticmethod(self._facts))
             patch.setattr(Client, "get", staticmethod(self._get))
             async with Shell(self._cluster, self._directory).running() as shell:
                 for command in islice(self._commands, _COMMANDS_PER_STEP):

@@ -15,7 +15,7 @@ from functools import cached_property
 import pytest
 
 from pathfleet.api.client.client import Client, Success
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cluster.config import drift
 from pathfleet.errors import Unreachable
 from pathfleet.lab.host.node import facts_of
@@ -82,7 +82,7 @@ class Desk:
         calls |= {"disks": self._disks, "effective": self._effective}
         with pytest.MonkeyPatch.context() as patch, without_threads():
             for name, call in calls.items():
-                patch.setattr(Peers, name, staticmethod(call))
+                patch.setattr(ClusterNodes, name, staticmethod(call))
             patch.setattr(Client, "get", staticmethod(self._get))
             patch.setattr(Client, "post", staticmethod(self._post))
             async with Shell(self._cluster, self._directory).running() as shell, asyncio.TaskGroup() as tasks:

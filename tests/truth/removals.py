@@ -14,7 +14,7 @@ from importlib import import_module
 
 import pytest
 
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cluster.alerts.conditions import Conditions
 from pathfleet.core.config import configuration
 from pathfleet.core.report.users import GUEST, User, Users, guest
@@ -356,9 +356,9 @@ class Removals:
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("PATHFLEET_NODE", host)
             patch.setattr(SQLiteStore, "from_url", process.store)
-            patch.setattr(Peers, "_send", process.send)
-            patch.setattr(Peers, "accept_luns", process.accept_luns)
-            patch.setattr(Peers, "facts", process.facts)
+            patch.setattr(ClusterNodes, "_send", process.send)
+            patch.setattr(ClusterNodes, "accept_luns", process.accept_luns)
+            patch.setattr(ClusterNodes, "facts", process.facts)
             code, output = await self._shell.types(*shlex.split(line)[1:])
         code, output = (137, "") if process.met == "killed" else (code, output)
         head = f"{host}$ {line}: {process.met or 'ended'} with {code}"

@@ -19,7 +19,7 @@ from queue import SimpleQueue
 import pytest
 
 from pathfleet.cli import main
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cluster.fabric.maintenance import end_expired
 from pathfleet.core.storage.tasks import AllOpeners, UsersByLun
 from pathfleet.errors import PathfleetError
@@ -188,7 +188,7 @@ class Shell:
             patch.setattr(asyncio, "run", _run)
             patch.setattr(asyncio, "sleep", self._pause)
             patch.setattr(SQLiteStore, "from_url", lambda _, node: MemoryStore(node, memory))
-            patch.setattr(Peers, "_send", _with_idle_executors(Peers._send))
+            patch.setattr(ClusterNodes, "_send", _with_idle_executors(ClusterNodes._send))
             patch.setattr(sys, "argv", [])
             for name in ("stdout", "stderr"):
                 patch.setattr(sys, name, _Output(getattr(sys, name)))

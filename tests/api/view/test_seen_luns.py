@@ -71,4 +71,4 @@ async def test_a_command_gets_all_disks_from_an_agent_that_rejects_a_shorter_lis
         return (Disk("sdb", LUN),)
 
     monkeypatch.setattr(Client, "get", get)
-    assert await peers.Peers(Settings(node="a")).disks("b", brief=brief) == (Disk("sdb", LUN),)
+    assert await peers.ClusterNodes(Settings(node="a")).disks("b", brief=brief) == (Disk("sdb", LUN),)

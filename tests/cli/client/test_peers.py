@@ -17,7 +17,7 @@ from pathfleet.settings import Settings
 async def test_a_terminal_names_a_late_node_once(tmp_path, monkeypatch, capsys, is_terminal, told):
     monkeypatch.setattr(peers, "_LATE_SECONDS", 0)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
-    nodes = peers.Peers(Settings(node="pve1", executor_socket=str(tmp_path / "s")))
+    nodes = peers.ClusterNodes(Settings(node="pve1", executor_socket=str(tmp_path / "s")))
     with socket.socket(socket.AF_UNIX) as silent:
         silent.bind(str(tmp_path / "s"))
         silent.listen()

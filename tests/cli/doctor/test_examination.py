@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.api.client.ask import Asker
 from pathfleet.api.client.client import Client
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.doctor import examination
 from pathfleet.lab.fabric.faults import inflict
 from pathfleet.settings import load
@@ -46,7 +46,7 @@ async def test_the_agent_finds_the_same_as_the_command_and_relays_no_facts(tmp_p
         assert asked == ["version", "doctor"]
         await run_beside("--config", str(demo.settings_file("pve1")), "accept", "z9z9z9", "--dry-run")
         assert (asked.count("doctor"), asked.count("facts")) == (2, 0)
-        monkeypatch.setattr(Peers, "sees_more_than_agent", sees_more)
+        monkeypatch.setattr(ClusterNodes, "sees_more_than_agent", sees_more)
         assert await doctor() == of_agent
         assert asked.count("facts") == 2
 
@@ -54,9 +54,9 @@ async def test_the_agent_finds_the_same_as_the_command_and_relays_no_facts(tmp_p
 async def test_root_examines_its_node_itself_unless_the_executor_works(tmp_path, monkeypatch):
     async with running(tmp_path) as demo:
         current = load(demo.settings_file("pve1"))
-        monkeypatch.setattr(Peers, "_is_root_here", lambda _: True)
-        assert not await Peers(current).sees_more_than_agent()
-        assert await Peers(replace(current, executor_socket=str(tmp_path / "none"))).sees_more_than_agent()
+        monkeypatch.setattr(ClusterNodes, "_is_root_here", lambda _: True)
+        assert not await ClusterNodes(current).sees_more_than_agent()
+        assert await ClusterNodes(replace(current, executor_socket=str(tmp_path / "none"))).sees_more_than_agent()
 
 
 def test_an_interrupted_command_does_not_wait_for_the_diagnosis_of_the_agent(monkeypatch):

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cluster.config.author import name_of_user
 from pathfleet.core.fabric import windows
 from pathfleet.core.report import detail, report
@@ -259,7 +259,7 @@ async def test_a_lun_is_grown_by_its_name_and_retired_only_by_its_wwid(cluster: 
 async def test_another_node_is_reached_through_the_local_agent(tmp_path: Path) -> None:
     async with site() as agent:
         object.__setattr__(agent.service, "executor", client.Executor(tmp_path / "executor.sock"))
-        nodes = Peers(Settings(node="z", api_socket=str(agent.settings.api_socket_file)))
+        nodes = ClusterNodes(Settings(node="z", api_socket=str(agent.settings.api_socket_file)))
         assert (await nodes.do("a", Holders(WWID))).device == "dm-3"
         with pytest.raises(Unreachable, match="no node 'y'"):
             await nodes.do("y", Holders(WWID))

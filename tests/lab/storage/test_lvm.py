@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from pathfleet.agent.report import loop
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.core.storage.tasks import CreateGroup, Holders, RemoveVolume, Volumes
 from pathfleet.errors import PathfleetError
 from pathfleet.lab.demo.demo import Demo
@@ -81,7 +81,7 @@ async def demo(tmp_path: Path) -> AsyncIterator[Demo]:
 async def reaches(demo: Demo, host: str, other: str) -> bool:
     """Return whether a host can send tasks to another, which needs its current secret."""
     try:
-        await Peers(load(demo.settings_file(host))).do(other, Volumes("vm1"))
+        await ClusterNodes(load(demo.settings_file(host))).do(other, Volumes("vm1"))
     except PathfleetError:
         return False
     return True
@@ -131,7 +131,7 @@ async def test_each_host_runs_a_guest_with_a_disk_in_each_storage(demo: Demo) ->
 
 
 async def test_nothing_is_written_through_a_path_of_another_lun(demo):
-    peers, spare = Peers(load(demo.settings_file("pve1"))), wwid(demo, "spare")
+    peers, spare = ClusterNodes(load(demo.settings_file("pve1"))), wwid(demo, "spare")
     for name, task in (("spare", CreateGroup(spare, "new")), ("vm1", RemoveVolume("vm1", "vm-100-disk-0"))):
         inflict(demo.san, "reuse", name)
         with pytest.raises(PathfleetError, match=f"of LUN {wwid(demo, name)} leads to LUN"):
@@ -221,7 +221,7 @@ async def test_the_doctor_and_a_configuration_change_need_no_program(demo: Demo)
 async def test_a_namespace_has_a_storage_and_grows_without_multipathd(tmp_path: Path) -> None:
     async def has_joined() -> bool:
         with suppress(PathfleetError):
-            return bool(await Peers(load(demo.settings_file("n1"))).do("n2", Holders(lun)))
+            return bool(await ClusterNodes(load(demo.settings_file("n1"))).do("n2", Holders(lun)))
         return False
 
     async with running(tmp_path, NATIVE, speed=100) as demo:

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from pathfleet import settings
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cluster.config import config_files
 from pathfleet.core.config import blacklist, retired
 from pathfleet.core.config.language.syntax import parse
@@ -187,7 +187,7 @@ def test_a_new_lun_from_its_first_scan_to_its_deletion():
         await asyncio.sleep(35)
 
         await admin.breaks("spare", "unmap", wait=0)  # multipathd has not noticed, so LVM would hang
-        use = await Peers(settings.load(admin.demo.settings_file("pve2"))).do("pve2", Holders(lun))
+        use = await ClusterNodes(settings.load(admin.demo.settings_file("pve2"))).do("pve2", Holders(lun))
         assert (use.usable, use.holders, len(use.stale)) == (0, (), 4)
         await admin.breaks("pve2", wait=1)
         await admin.repairs("pve2", wait=30)

@@ -45,7 +45,7 @@ _LATE_SECONDS: Final = 5.0
 _FACTS: Final = ("doctor", "facts")
 
 
-class Peers:
+class ClusterNodes:
     """All nodes, as `node_tasks.Nodes`, for a command on one of them. All methods raise PathfleetError."""
 
     def __init__(self, settings: Settings) -> None:

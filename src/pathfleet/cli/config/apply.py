@@ -86,7 +86,7 @@ async def _is_allowed(
 ) -> bool:
     """Return whether to apply. First accept the edit that this node holds back, if there is one."""
     # the executor needs none of these modules
-    from pathfleet.cli.client.peers import Peers  # noqa: PLC0415
+    from pathfleet.cli.client.peers import ClusterNodes  # noqa: PLC0415
     from pathfleet.cluster.config.applying import plan_restart  # noqa: PLC0415
     from pathfleet.cluster.config.edits import accept  # noqa: PLC0415
 
@@ -94,7 +94,7 @@ async def _is_allowed(
         held = await follower.held(store)
     except (DiskTrouble, Refused):
         held = None  # the apply reports that
-    if held and not await accept(store, Peers(current), held.planned, held.stored, consent):
+    if held and not await accept(store, ClusterNodes(current), held.planned, held.stored, consent):
         return False
     if retry or no_canary:
         return await consent.allows_current(lambda: plan_restart(store, no_canary=no_canary))

@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.config import rollout
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.arguments import Comment
@@ -136,7 +136,7 @@ def written_with_consent(
 
     async def work(store: Store) -> Changed:
         return await write.carry_out(
-            store, Peers(this_node.settings(ctx)), await prepare(store), how.consent, print_step,
+            store, ClusterNodes(this_node.settings(ctx)), await prepare(store), how.consent, print_step,
             show=show, choose=choose, no_canary=how.no_canary, naming=naming,
         )  # fmt: skip
 
@@ -311,7 +311,7 @@ def add(ctx: click.Context, wwids: tuple[str, ...], name: str | None, how: How) 
     if others and name is not None:
         raise click.UsageError("--alias is for a single LUN")
     values = {} if name is None else {"alias": name}
-    disks = partial(Peers(this_node.settings(ctx)).disks, brief=True)
+    disks = partial(ClusterNodes(this_node.settings(ctx)).disks, brief=True)
 
     async def prepare(store: Store) -> Plan:
         return await plan_addition(store, disks, first, values, others=others, digest=how.digest, may_be_unseen=True)

@@ -12,7 +12,7 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.config.change import How, change_options, finish, written_with_consent
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cluster.config import importing
@@ -70,7 +70,7 @@ def import_(ctx: click.Context, node_files: Path | None, without: tuple[str, ...
     --yes confirms the new names. Existing settings of the cluster and the files of the node stay.
     """
     current = this_node.settings(ctx)
-    nodes = Peers(current)
+    nodes = ClusterNodes(current)
     is_copy = node_files not in (None, this_node.local_root(ctx))
     files = read_node_files(node_files or this_node.local_root(ctx), is_copy=is_copy)
 

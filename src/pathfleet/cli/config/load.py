@@ -10,7 +10,7 @@ from msgspec.structs import asdict
 
 from pathfleet import saved
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.config.change import How, change_options, finish, written_with_consent
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.config import loading
@@ -38,7 +38,7 @@ def load(ctx: click.Context, file: Path, how: How) -> None:
     lacks stays as it is, and so do reservation keys. To detect drift, read `differs` of `--dry-run -o json`.
     """
     described = description.read(saved.read_text(file, description.SIZE_LIMIT, dash=True))
-    disks = partial(Peers(this_node.settings(ctx)).disks, brief=True)
+    disks = partial(ClusterNodes(this_node.settings(ctx)).disks, brief=True)
     plans: list[Plan] = []
 
     async def prepare(store: Store) -> Plan:

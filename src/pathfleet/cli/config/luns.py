@@ -8,7 +8,7 @@ from typing import Final
 import click
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage.lun_list import LunSeen, LunsSeen, LunThere
@@ -28,7 +28,7 @@ def list_(ctx: click.Context, output: str) -> None:
     mount points on them, which identify boot disks. `-` does not prove that a LUN is empty, and `?` means unknown.
     `-o json` lists every disk.
     """
-    disks = Peers(this_node.settings(ctx)).disks
+    disks = ClusterNodes(this_node.settings(ctx)).disks
     found = this_node.in_store(ctx, lambda store: lun_list.seen(store, disks), writing=False)
     render.show(found, output, lambda: _print(found))
     for reason, nodes in _by_word(found.silent).items():

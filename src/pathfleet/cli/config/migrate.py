@@ -6,7 +6,7 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.config.change import (
     FORCE_HELP,
     print_preview,
@@ -45,7 +45,7 @@ def migrate(ctx: click.Context, *, consent: confirm.Asking, output: str) -> None
 
     The entry of a LUN goes if no node sees it or it comes on demand, and gets `nodes` if only some nodes see it.
     """
-    nodes = Peers(this_node.settings(ctx))
+    nodes = ClusterNodes(this_node.settings(ctx))
 
     def show(planned: Planned) -> None:
         if output == "table":

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.config import rollout
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.config import drift
@@ -26,7 +26,7 @@ def diff(ctx: click.Context, output: str) -> None:
     Exit code: 0 if all nodes have applied the configuration, 1 if a node has not or its values differ, 3 if the state
     of a node is unknown.
     """
-    effective = Peers(this_node.settings(ctx)).effective
+    effective = ClusterNodes(this_node.settings(ctx)).effective
     found = this_node.in_store(ctx, lambda store: drift.look(store, effective), writing=False)
     render.show(found, output, lambda: _print_diff(found))
     ctx.exit(_exit_code(found))
@@ -51,7 +51,7 @@ def status(ctx: click.Context, output: str, wait: int | None = None) -> None:
     """
     if wait:
         this_node.in_store(ctx, lambda store: rollout.wait(store, wait), writing=False)
-    effective = Peers(this_node.settings(ctx)).effective
+    effective = ClusterNodes(this_node.settings(ctx)).effective
     found = this_node.in_store(ctx, lambda store: drift.look(store, effective, briefly=True), writing=False)
 
     def print_it() -> None:

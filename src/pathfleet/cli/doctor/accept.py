@@ -10,7 +10,7 @@ import click
 from pathfleet.api.client.ask import Asker
 from pathfleet.cli import EXIT_UNAVAILABLE
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.doctor.examination import diagnose_all
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cluster.doctor.accept import NEEDS_DATE, Acceptance, Acceptor
@@ -69,7 +69,7 @@ def accept(
     if decommission and end is not None:
         raise click.UsageError("--decommission takes no date; to wait for a repair, use --acknowledge")
     current = this_node.settings(ctx)
-    peers = Peers(current)
+    peers = ClusterNodes(current)
     lower = partial(peers.accept_luns, warn=render.warn)
 
     async def work(store: Store) -> Acceptance:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from pathfleet.api.client.ask import Asker
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.view.node_names import unknown_node
 from pathfleet.cluster.doctor import diagnosis as cluster_doctor
 from pathfleet.cluster.doctor.accept import refuse_alert
@@ -43,7 +43,7 @@ async def find_problem(current: Settings, name: str) -> Problem:
 
 async def diagnose(current: Settings, *, here: bool, fresh: bool = False) -> Diagnosis:
     """Return the diagnosis of the cluster, or `here` that of this node, even without the store."""
-    facts, asker = Peers(current).facts, Asker(current)
+    facts, asker = ClusterNodes(current).facts, Asker(current)
     try:
         async with open_store(current.store_url) as store:
             if not here and (told := await _of_agent(current, asker, store, fresh=fresh)):
@@ -70,13 +70,13 @@ async def diagnose_named(current: Settings, name: str) -> Diagnosis:
         node = typed_names.node(name, seen.columns)
         if node not in seen.columns:
             raise unknown_node(name, seen.columns)
-        return await cluster_doctor.of_other_node(store, node, Peers(current).facts, time.time, seen)
+        return await cluster_doctor.of_other_node(store, node, ClusterNodes(current).facts, time.time, seen)
 
 
 async def diagnose_all(current: Settings, store: Store, seen: Live) -> Diagnosis:
     """Return the diagnosis of a cluster that was `seen`, for which every node is asked. Raises StoreError."""
     told = await _of_agent(current, Asker(current), store, fresh=True)
-    return told or await cluster_doctor.of_cluster(store, Peers(current).facts, time.time, seen)
+    return told or await cluster_doctor.of_cluster(store, ClusterNodes(current).facts, time.time, seen)
 
 
 async def _of_agent(current: Settings, asker: Asker, store: Store, *, fresh: bool) -> Diagnosis | None:
@@ -92,4 +92,4 @@ async def _suits_agent(current: Settings, store: Store, *, fresh: bool) -> bool:
     is_large = not store.is_proxmox and len((await store.members()).nodes) > SMALL
     if is_large:
         return not fresh  # the facts of all nodes would take the memory of a holder
-    return not await Peers(current).sees_more_than_agent()
+    return not await ClusterNodes(current).sees_more_than_agent()

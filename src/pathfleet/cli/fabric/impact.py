@@ -170,12 +170,12 @@ def _worked_out(
     import asyncio
 
     from pathfleet.api.client.roll_call import with_refusing_agents
-    from pathfleet.cli.client.peers import Peers
+    from pathfleet.cli.client.peers import ClusterNodes
     from pathfleet.cluster.fabric.impact import impact_of
     from pathfleet.core.fabric.impact_text import worded
 
     san = view.fabric
-    found = asyncio.run(impact_of(view, components, Peers(current), partner_online=partner_online))
+    found = asyncio.run(impact_of(view, components, ClusterNodes(current), partner_online=partner_online))
     found = asyncio.run(with_refusing_agents(found, san))
     return worded(found if waits and not found.is_safe else with_use(found, san, current), san, time.time())
 
@@ -224,7 +224,7 @@ def with_use(found: Impact, san: Fabric, current: Settings) -> Impact:
         return found
     import asyncio
 
-    from pathfleet.cli.client.peers import Peers
+    from pathfleet.cli.client.peers import ClusterNodes
     from pathfleet.cluster.storage import in_use
 
-    return asyncio.run(in_use.with_use(found, san, Peers(current)))
+    return asyncio.run(in_use.with_use(found, san, ClusterNodes(current)))

@@ -8,7 +8,7 @@ import click
 
 from pathfleet.api.client.roll_call import roll_call
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.fabric import causes, impact
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.change.consent import Consent
@@ -65,7 +65,7 @@ def plan(
         for name in names:
             components = tuple(impact.component_id(current, part) for part in name.split(","))
             work = Work(components, seconds, reason, partner_online=partner_online)
-            start = Start(store, seen, work, Consent(dry_run=True), nodes=Peers(current), call_roll=call_roll)
+            start = Start(store, seen, work, Consent(dry_run=True), nodes=ClusterNodes(current), call_roll=call_roll)
             try:
                 steps.append(step_of(name, await start.rehearse()))
             except Busy as error:

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from pathfleet.api.client.roll_call import roll_call
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.fabric import causes, impact
 from pathfleet.cli.fabric.maintenance_wait import for_option
 from pathfleet.cli.terminal import confirm, render
@@ -102,7 +102,7 @@ def start(
 
     async def run(store: Store) -> Start:
         seen = causes.reporting(await live.look(store, node=store.node))
-        peers = Peers(current)
+        peers = ClusterNodes(current)
         call_roll = partial(roll_call, store, seen, lambda text: render.tell(f"waiting: {text}"))
 
         async def show(checked: WorkCheck) -> None:
@@ -147,7 +147,7 @@ def start(
     ctx.exit(min((impact.EXIT[obstacle.answer] for obstacle in result.obstacles), default=0))
 
 
-async def _print_check(checked: WorkCheck, san: Fabric, peers: Peers, *, details: bool) -> None:
+async def _print_check(checked: WorkCheck, san: Fabric, peers: ClusterNodes, *, details: bool) -> None:
     """Print whether the parts can go. Only their ports identify hardware that pathfleet has numbered itself."""
     found = checked.answer
     if found.leaving or san.use_without_maps(found.components):

@@ -31,7 +31,7 @@ def show_other(
     of_agent = lookup.of_agent()
 
     async def of_store(store: Store) -> LunStatus | FoundGuests | NameMatches:
-        from pathfleet.cli.client.peers import Peers
+        from pathfleet.cli.client.peers import ClusterNodes
         from pathfleet.cluster.storage import lun_names
 
         view, why = await asker.view(store), ""
@@ -43,7 +43,7 @@ def show_other(
         answer = of_agent or await lookup.in_view(view)
         if answer.matches:
             return answer
-        without_map = await lun_names.without_map(store, Peers(current).disks, name)
+        without_map = await lun_names.without_map(store, ClusterNodes(current).disks, name)
         raise NotFound(without_map or lookup.why_not_found(answer) or why)
 
     try:

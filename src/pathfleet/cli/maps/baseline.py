@@ -149,11 +149,11 @@ def _accept(
     """Accept these LUNs or all, through the node's agent if one runs. Adds to `warnings`."""
     import asyncio
 
-    from pathfleet.cli.client.peers import Peers
+    from pathfleet.cli.client.peers import ClusterNodes
 
     current = this_node.settings(ctx)
     if not _is_without_agent(current, node):
-        return asyncio.run(Peers(current).accept_luns(node or current.node, wwids, warnings.append))
+        return asyncio.run(ClusterNodes(current).accept_luns(node or current.node, wwids, warnings.append))
     from pathfleet.cli.maps import without_agent
 
     accepted = asyncio.run(without_agent.accept(current, wwids))

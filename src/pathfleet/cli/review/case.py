@@ -15,7 +15,7 @@ from pathfleet import saved
 from pathfleet.api.client.ask import Asker
 from pathfleet.api.client.client import Client
 from pathfleet.cli.audit.bundle import refuse_unwritable
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.core.storage import tasks
@@ -45,7 +45,7 @@ def save(current: Settings, component: str, since: int, until: int, file: Path) 
     view = asker.of_store(read_view)
     parts = view.fabric.named(component)
     past = _past(current, component, since, until)
-    peers = Peers(current)
+    peers = ClusterNodes(current)
     nodes = nodes_of(parts, view.fabric)
     evidence, _ = asyncio.run(asked(nodes, lambda node: _evidence(peers, node, since, until)))
     case = Case(parts, since, until, past, evidence)
@@ -71,7 +71,7 @@ def _past(current: Settings, component: str, since: int, until: int) -> Outages:
     return past
 
 
-async def _evidence(peers: Peers, node: str, since: int, until: int) -> NodeEvidence:
+async def _evidence(peers: ClusterNodes, node: str, since: int, until: int) -> NodeEvidence:
     """Return all that a node sends. No task opens a map, so a failed LUN delays none."""
     failures = defaultdict[str, list[str]](list)
 

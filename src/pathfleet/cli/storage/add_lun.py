@@ -13,7 +13,7 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.config import rollout as _rollout
 from pathfleet.cli.config.change import How, carry_out_step, comment_option
 from pathfleet.cli.storage.changing import content_option, digest_option, nodes_option, without_option
@@ -124,7 +124,7 @@ def add(
             return
         settings = this_node.settings(ctx)
         try:
-            this_node.in_store(ctx, lambda _: Peers(settings).do(settings.node, ActivateMap(wwid)))
+            this_node.in_store(ctx, lambda _: ClusterNodes(settings).do(settings.node, ActivateMap(wwid)))
             addition.storage = give_storage(ctx, _storage_on(ctx, wwid, name), how, without)
         except PathfleetError as error:
             if addition.change is None:
@@ -165,7 +165,7 @@ def _preview(
     addition.wwid = wwid = this_node.in_store(ctx, partial(lun_names.wwid_of, name=lun), writing=False)
     scan = partial(
         discover.rescan,
-        nodes=Peers(settings),
+        nodes=ClusterNodes(settings),
         consent=how.consent,
         tell=lambda _: None,
         foresee=addition.planned.extend,
@@ -198,7 +198,7 @@ def _preview(
 def _scan_and_choose(ctx: click.Context, name: str | None, how: How) -> str:
     """Scan all nodes, and return the WWID of the named LUN, or ask for one. Raises PathfleetError."""
     render.say("scanning all nodes")
-    nodes = Peers(this_node.settings(ctx))
+    nodes = ClusterNodes(this_node.settings(ctx))
     try:
         scanned = this_node.in_store(ctx, lambda store: discover.rescan(store, nodes, how.consent, lambda _: None))
     except Stopped:
@@ -280,7 +280,7 @@ def _check_storage_name(ctx: click.Context, name: str, lun: str | None) -> None:
         current = await storages.read(store)
         known = current.storages.storages
         if lun and name in known and known[name].vgname == name:
-            below = await storages.luns_below(Peers(settings), known, known[name], settings.node)
+            below = await storages.luns_below(ClusterNodes(settings), known, known[name], settings.node)
             if await lun_names.wwid_of(store, lun) in below:
                 return
         storagecfg.add(current.text, "lvm", name, {"vgname": name})
@@ -328,7 +328,7 @@ def _allow(ctx: click.Context, wwid: str, alias: str | None, how: How) -> Change
         alias = _ask_name(
             "Name under /dev/mapper (Enter for none)", lambda name: add_wwid(text, wwid, {"alias": name})
         )
-    disks, values = partial(Peers(this_node.settings(ctx)).disks, brief=True), {"alias": alias} if alias else {}
+    disks, values = partial(ClusterNodes(this_node.settings(ctx)).disks, brief=True), {"alias": alias} if alias else {}
     return carry_out_step(ctx, lambda store: plan_addition(store, disks, wwid, values), how)
 
 
@@ -340,7 +340,7 @@ def _storage_on(ctx: click.Context, wwid: str, name: str) -> NewLvm:
 
 def give_storage(ctx: click.Context, new: NewLvm, how: How, without: tuple[str, ...]) -> MadeGroup | None:
     """Add an lvm storage with consent, and report it. Return None after a dry run. Raises PathfleetError."""
-    nodes, consent = Peers(this_node.settings(ctx)), how.consent
+    nodes, consent = ClusterNodes(this_node.settings(ctx)), how.consent
     change = partial(add_lvm, nodes=nodes, new=new, consent=consent, digest=how.digest, without=without)
     made = this_node.in_store(ctx, change, writing=not consent.dry_run)
     if made is None or consent.plan is None:

@@ -9,7 +9,7 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.storage.changing import content_option, digest_option, nodes_option
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
@@ -98,7 +98,7 @@ def _carry_out(
     sentence: str,
 ) -> None:
     """Run a change of storage.cfg, and show its result. `sentence` reports it to a person."""
-    nodes = Peers(this_node.settings(ctx))
+    nodes = ClusterNodes(this_node.settings(ctx))
     after = this_node.in_store(ctx, lambda store: change(store, nodes, consent=consent), writing=not consent.dry_run)
     if consent.dry_run:
         render.show(planned_steps(consent.plan), output)

@@ -10,7 +10,7 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.storage.changing import Follower, without_option
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
@@ -52,7 +52,7 @@ def rescan(ctx: click.Context, *, consent: Asking, output: str) -> None:
 
     Exit code: 0; 69 if a node could not be scanned completely, or has a path that leads to another LUN.
     """
-    nodes = Peers(this_node.settings(ctx))
+    nodes = ClusterNodes(this_node.settings(ctx))
     planned: list[Step] = []
 
     async def work(store: Store, tell: Tell) -> Scanned | None:
@@ -119,7 +119,7 @@ def grow(ctx: click.Context, lun: str, without: tuple[str, ...], *, consent: Ask
     Exit code: 0; 69 if it was refused or stopped.
     """
     current = this_node.settings(ctx)
-    nodes, here = Peers(current), current.node
+    nodes, here = ClusterNodes(current), current.node
     outlooks: list[Outlook] = []
 
     async def work(store: Store, tell: Tell) -> Grown | None:
@@ -164,7 +164,7 @@ def retire(
 
     Exit code: 0; 69 if it was refused or stopped.
     """
-    nodes = Peers(this_node.settings(ctx))
+    nodes = ClusterNodes(this_node.settings(ctx))
     only = [name.strip() for each in node_lists for name in each.split(",")]
     outlooks: list[Outlook] = []
 

@@ -9,7 +9,7 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.config import namespaces
@@ -133,4 +133,4 @@ def change_here(ctx: click.Context, consent: Asking, work: Callable[[Volumes], A
 
 
 def _volumes(store: Store, current: Settings) -> Volumes:
-    return Volumes(store, Peers(current), current.node)
+    return Volumes(store, ClusterNodes(current), current.node)

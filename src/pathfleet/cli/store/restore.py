@@ -8,7 +8,7 @@ import click
 
 from pathfleet import saved
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.config.change import no_canary_option, print_step
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
@@ -53,7 +53,7 @@ def restore_(
     async def work(opened: Store) -> Changed:
         # an old store lacks the latest removals, so the backup would bring their tokens back
         await losses.refuse_outdated(opened, found.files)
-        nodes = Peers(this_node.settings(ctx))
+        nodes = ClusterNodes(this_node.settings(ctx))
         return await restore.restore(
             opened, nodes, found, consent, print_step, show=show, with_tokens=with_tokens, no_canary=no_canary
         )
