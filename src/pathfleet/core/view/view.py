@@ -144,7 +144,7 @@ class View:
         """Judge all nodes at `now`, or only these `nodes`. Return the changes of matrix and causes."""
         forgotten = self._forgotten()
         if forgotten != self.forgotten:
-            nodes = None  # other values of a node count now, although it has published none
+            nodes = None  # a node that is forgotten, or no longer, gets another column without new values
         self.forgotten = forgotten
         changes = self._update_matrix(int(now), nodes)
         changes += self._update_causes(now)
@@ -209,30 +209,38 @@ class View:
         return [WarningsChange(self._warnings)] if self._warnings != before else []
 
     def _forgotten(self) -> dict[str, bool | None]:
-        nodes = self.files.forgotten if self.source.on_proxmox else {}  # other stores remove the node
-        infos = {node: self._published.get(node, _NOTHING).info for node in nodes if node in self.online}
-        return {
-            node: self.online[node]
-            for node, info in infos.items()
-            if is_forgotten(node, nodes, info.time if info else 0)
-        }
+        """Return the members whose agent was removed and has not reported since, each with whether it is online."""
+        if not self.source.on_proxmox:
+            return {}  # other stores remove the node
+        forgotten = {}
+        for node in self.files.forgotten:
+            info = self._published.get(node, _NOTHING).info
+            if node in self.online and is_forgotten(node, self.files.forgotten, info.time if info else 0):
+                forgotten[node] = self.online[node]
+        return forgotten
 
     def _published_by(self, node: str) -> Published:
         """Return the values of a node. Of a forgotten one, only those of Proxmox VE count."""
-        found = self._published.get(node, _NOTHING)
+        published = self._published.get(node, _NOTHING)
         if node not in self.forgotten:
-            return found
-        values = {key: each for key, each in found.values.items() if key == report.KEY and found.proxmox}
-        theirs, before = Published(proxmox=found.proxmox, values=values), self.matrix.columns.get(node)
-        return before.published if before and before.published == theirs else theirs
+            return published
+        values = {key: value for key, value in published.values.items() if key == report.KEY and published.proxmox}
+        of_proxmox = Published(proxmox=published.proxmox, values=values)
+        before = self.matrix.columns.get(node)
+        # `_column` compares by identity
+        return before.published if before and before.published == of_proxmox else of_proxmox
 
     def _column(self, node: str, now: int) -> Column:
-        online, published = self.online.get(node, False), self._published_by(node)
+        """Return the column of a node. It is that of the matrix if neither its values nor their age make it differ."""
+        online = self.online.get(node, False)
+        published = self._published_by(node)
         if node == self._own and self.source.own_values is not None:
-            online, published = True, self._with_own_values(published, self.source.own_values)
+            online = True
+            published = self._with_own_values(published, self.source.own_values)
         elif node == self.source.unaccepted:
             published = published.doubted(NodeDoubt("unaccepted"))
-        before, now = self.matrix.columns.get(node), self.captured.get(node, now)
+        now = self.captured.get(node, now)
+        before = self.matrix.columns.get(node)
         if before and before.online == online and before.published is published:
             return column.again(before, now, self._clock)
         return column.judge(node, online, published, now, self._clock)
