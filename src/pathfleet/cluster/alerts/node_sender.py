@@ -393,13 +393,10 @@ class OwnAlerts:
             return
         if self._alerts.later_senders():  # a write would drop what only their release knows
             return
-        if (
-            self._is_sending and not state_before.deliveries
-        ):  # no route has the alert yet, and the cluster may be stuck
-            return
-        is_redundant = (
-            not state_before.deliveries and self._only_repeats_cluster()
-        )  # no route has it, and none needs it
+        if self._is_sending and not state_before.deliveries:
+            return  # no route has the alert yet, and the cluster may be stuck
+        # no route has it, and none needs it
+        is_redundant = not state_before.deliveries and self._only_repeats_cluster()
         own = Record() if is_redundant else state_before.record
         before, after = await record_file.change_record(self._store, partial(node_impact.handed_over, own=own))
         if self._state.record.alerts != state_before.record.alerts:  # the next step hands over the news
