@@ -539,3 +539,15 @@ def per_lun(maps: Iterable[NodeMap], seen: str) -> Iterator[Match]:
 def on_node(node: str, seen: str) -> Match:
     """Return the match of a node."""
     return Match("node", node, seen, (node,))
+
+
+def on_cluster(seen: str, nodes: Iterable[str] = ()) -> Match:
+    """Return the match of the whole cluster, which concerns these nodes."""
+    return Match("cluster", "cluster", seen, tuple(in_order(nodes)))
+
+
+def on_nodes(nodes: Sequence[str], seen: str, key: str) -> Match:
+    """Return the match of one node, or that of the cluster with this key if there are several."""
+    if len(nodes) == 1:
+        return on_node(nodes[0], seen)
+    return Match("cluster", "cluster", seen, tuple(nodes), key=key)

@@ -33,6 +33,16 @@ class Holder(Struct, frozen=True, rename="kebab"):
     name: str | None = None
     uuid: str | None = None
 
+    @property
+    def label(self) -> str:
+        """Its name, or else its device."""
+        return self.name or self.device
+
+    @property
+    def is_volume(self) -> bool:
+        """Whether it is a logical volume of LVM."""
+        return (self.uuid or "").startswith("LVM-")
+
 
 class Disk(Struct, frozen=True, gc=False, rename="kebab"):
     """A path device or another disk. `map` is the WWID of the map that uses it, and `size` is in bytes.

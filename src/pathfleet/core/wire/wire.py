@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from typing import Annotated, Literal, TypeVar
 
 import msgspec
@@ -53,3 +54,8 @@ def read(decoder: msgspec.json.Decoder[T], value: bytes, key: str) -> T:
         return decoder.decode(value)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise Malformed(f"the value of `{key}` is invalid: {error}") from error
+
+
+def utc(time: int) -> datetime:
+    """Return the date of a time that a node has published. A damaged one can exceed the year 9999."""
+    return datetime.fromtimestamp(min(time, 1 << 36), UTC)

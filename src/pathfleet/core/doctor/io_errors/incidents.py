@@ -8,7 +8,6 @@ from __future__ import annotations
 import zlib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from datetime import UTC, datetime
 from typing import Final
 
 from msgspec import Struct
@@ -20,6 +19,7 @@ from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
 from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.wire.wire import utc
 
 #: Failures with a longer pause between them are two incidents, as they are two series on one node.
 _PAUSE_SECONDS: Final = SHOWN_SECONDS
@@ -163,7 +163,7 @@ def _incident(group: Sequence[NodeSeries], lun_arrays: _LunArrays) -> Incident:
     """Return an incident. Its id has the minute of its start, and a checksum of its reasons and arrays."""
     reasons = frozenset[str]().union(*(reasons_of(series.value) for series in group))
     arrays = _arrays(group, lun_arrays)
-    start = datetime.fromtimestamp(min(1 << 36, *(series.start for series in group)), UTC)
+    start = utc(min(series.start for series in group))
     checksum = zlib.crc32(" ".join((*sorted(reasons), *arrays)).encode(errors="replace"))
     places = {node: place for place, node in enumerate(in_order({series.node for series in group}))}
     by_node = sorted(group, key=lambda series: places[series.node])

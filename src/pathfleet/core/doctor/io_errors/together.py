@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, Problem
 from pathfleet.core.logs.kinds import MOST_EVENTS
 from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.text.words import and_more
+from pathfleet.core.text.words import first_few
 
 _TITLES_SHOWN: Final = 3
 
@@ -18,11 +18,10 @@ _TITLES_SHOWN: Final = 3
 def as_one(problems: Sequence[Problem]) -> Problem:
     """Return problems of failed I/O as one, muted only if all are. It has the severity and short id of the first."""
     first = problems[0]
-    titles = [problem.title for problem in problems]
     return replace(
         first,
         id=ALL_FAILED_IO,
-        title="; ".join(titles[:_TITLES_SHOWN]) + and_more(len(titles[_TITLES_SHOWN:])),
+        title=first_few((problem.title for problem in problems), _TITLES_SHOWN, between="; "),
         nodes=tuple(in_order({node for problem in problems for node in problem.nodes})),
         cells=tuple(cells for problem in problems for cells in problem.cells),
         seen=_joined((problem.seen for problem in problems), ". "),

@@ -37,7 +37,8 @@ def series_mark(node: str, series: FailedIo) -> str:
 
 def acknowledged_marks(mutes: Iterable[Mute]) -> set[str]:
     """Return the marks in the acknowledgments of failed I/O."""
-    return {sign for mute in mutes if mute.code == IO_FAILED and mute.accepted for sign in mute.evidence}
+    acknowledgments = (mute for mute in mutes if mute.code == IO_FAILED and mute.accepted)
+    return {sign for mute in acknowledgments for sign in mute.evidence}
 
 
 def is_covered(marks: Collection[str], mutes: Iterable[Mute]) -> bool:

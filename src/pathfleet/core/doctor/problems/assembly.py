@@ -113,16 +113,15 @@ def _as_one(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match:
 
 
 def _as_cells(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match:
-    """Return one match that has the LUNs of all as its cells."""
+    """Return one match that has the LUNs of all as its cells. It keeps the names and the meaning that all share."""
     first = matches[0]
-    cells = [
-        Broken(rule.code, each.subject, node, each.evidence.detail or each.seen, each.seen)
-        for each in matches
-        for node in each.nodes or examined.nodes
-    ]
+    cells = []
+    for match in matches:
+        reason = match.evidence.detail or match.seen
+        cells += (Broken(rule.code, match.subject, node, reason, match.seen) for node in match.nodes or examined.nodes)
     if len(matches) == 1:
         return replace(first, broken=tuple(cells))
-    names = {key: name for key, name in first.names.items() if all(each.names.get(key) == name for each in matches)}
+    names = {key: name for key, name in first.names.items() if all(match.names.get(key) == name for match in matches)}
     whole = next(together(cells, examined, first.mute), first)
     whole = replace(whole, severity=_worst(rule, matches), is_advice=first.is_advice, names=names, key=first.key)
     if all(match.wording.meaning == first.wording.meaning for match in matches):
@@ -162,7 +161,9 @@ def for_alerts(rule: Rule, match: Match, examined: Examined) -> ForAlerts:
 
 def _postponed(rule: Rule, match: Match, examined: Examined) -> Problem | None:
     """Return the problem if routine work explains it, and nothing else excuses it."""
-    if not (examined.rebooting or examined.detaching) or rule.is_advice or match.is_advice or match.mute:
+    if not (examined.rebooting or examined.detaching):
+        return None
+    if rule.is_advice or match.is_advice or match.mute:
         return None
     problem = _in_words(rule, match, examined, in_doctor=False)
     return problem if problem.severity != "info" and routine.is_explained(problem, examined) else None
@@ -179,15 +180,15 @@ def _in_words(rule: Rule, match: Match, examined: Examined, *, in_doctor: bool) 
     problem = Problem(
         **asdict(finding if in_doctor else replace(finding, severity=severity)),
         id=id_of(rule, match),
-        title=match.wording.title or _title(rule, match, finding.seen, examined),
-        detail=match.cause.effect if match.cause else _detail(rule, match, cells, examined),
+        title=_title(rule, match, finding.seen, examined),
+        detail=_detail(rule, match, cells, examined),
         plugin=plugin,
         cells=cells,
-        since=min((cell.since for cell in match.broken if cell.since), default=None),
+        since=min(filter(None, (cell.since for cell in match.broken)), default=None),
         mute=match.mute and replace(match.mute, affected=(), evidence=()),
         action=scope.action(_action(rule, match, examined), remedy),
         note=match.wording.note,
-        events=(match.cause or match.evidence).events or _events_of_rule(rule, match, examined),
+        events=_events(rule, match, examined),
         as_of=as_of,
         silent=rule in (node_not_reporting, report_stale),
     )
@@ -196,7 +197,6 @@ def _in_words(rule: Rule, match: Match, examined: Examined, *, in_doctor: bool) 
     if cause := match.cause:
         problem = replace(
             problem,
-            title=cause.title,
             seen=f"{cause.title}. {cause.effect}" if examined.is_audit else problem.seen,
             cause=cause.id,
             since=cause.since,
@@ -240,6 +240,10 @@ def _oldest_lvm_run(rule: Rule, match: Match, examined: Examined) -> int | None:
 
 
 def _title(rule: Rule, match: Match, seen: str, examined: Examined) -> str:
+    if match.cause:
+        return match.cause.title
+    if match.wording.title:
+        return match.wording.title
     luns = {cell.wwid for cell in match.broken}.union(match.luns)
     return rule.titled([examined.label(wwid) for wwid in luns], match.nodes or ["All nodes"], match.subject, seen)
 
@@ -251,16 +255,18 @@ def _reason(match: Match, examined: Examined) -> str:
 
 def _detail(rule: Rule, match: Match, cells: Sequence[Concerned], examined: Examined) -> str:
     """Return the reason of a problem with its users, and in an audit with what only the captures show."""
+    if match.cause:
+        return match.cause.effect
     detail = _reason(match, examined)
     if not (rule.is_advice or match.is_advice):
         detail += _users_clause(rule, cells, examined)
     captures = examined.captures or {}
     sentences = []
     for node in match.nodes[:_CAPTURES_NAMED]:
-        evidence = captures[node].evidence.get(rule.code) if node in captures else None
-        if evidence and (
-            sentence := evidence({wwid for block in cells if node in block.nodes for wwid in block.luns})
-        ):
+        if node not in captures or rule.code not in captures[node].evidence:
+            continue
+        luns = {wwid for block in cells if node in block.nodes for wwid in block.luns}
+        if sentence := captures[node].evidence[rule.code](luns):
             sentences.append(sentence)
     return " ".join((f"{detail}.", *sentences)) if sentences else detail
 
@@ -282,7 +288,10 @@ def why_not_forgotten(problem: Problem, examined: Examined) -> str:
     return f"It may hold disks of {listed(in_order(names))}, so pathfleet does not forget it." if names else ""
 
 
-def _events_of_rule(rule: Rule, match: Match, examined: Examined) -> tuple[LogEvent, ...]:
+def _events(rule: Rule, match: Match, examined: Examined) -> tuple[LogEvent, ...]:
+    """Return the messages of the cause or the match, or else those of the kinds that its rule names."""
+    if events := (match.cause or match.evidence).events:
+        return events
     if not (rule.in_log and examined.logs):
         return ()
     from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print

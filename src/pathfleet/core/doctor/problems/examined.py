@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache, cached_property
+from itertools import chain
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from msgspec import Struct
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
     from pathfleet.core.doctor.io_errors.incidents import Incident
     from pathfleet.core.doctor.problems.hazards import Hazards
     from pathfleet.core.doctor.problems.outputs import Problem
+    from pathfleet.core.report.fabric import FabricReport
     from pathfleet.core.report.failed_io import FailedIo
     from pathfleet.core.use.states import UseEvidence
 
@@ -241,6 +243,16 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         """Whether the cluster's configuration decides about maps and settings, instead of the files of each node."""
         return not self.is_audit and (self.proxmox_configures or not self.configuration.empty)
 
+    @property
+    def is_store_lost(self) -> bool:
+        """Whether the cluster store fails or has no quorum."""
+        return bool(self.store_trouble) or not self.quorate
+
+    @property
+    def knows_all_nodes(self) -> bool:
+        """Whether `columns` has every member of the cluster."""
+        return bool(self.columns) and not self.is_store_unread
+
     @cached_property
     def lun_arrays(self) -> Mapping[str, tuple[str, str]]:
         """By WWID, the id and the name of the array of each LUN whose paths are known."""
@@ -304,6 +316,10 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         from pathfleet.core.use.severity import severity_of  # noqa: PLC0415 - as in `last_users`
 
         return self.is_audit or severity_of(harm, cells, self.evidence_of_use) == "error"
+
+    def fabric_report(self, node: str) -> FabricReport | None:
+        """Return the ports and connections that a node has published."""
+        return self.columns[node].published.fabric if node in self.columns else None
 
     def is_on_demand(self, node: str, wwid: str) -> bool:
         """Return whether a LUN that a node has or had comes on demand."""
@@ -501,8 +517,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     @cached_property
     def provided(self) -> frozenset[str]:
         """The LUNs that need no entry: those of Proxmox VE's storages, and NVMe namespaces."""
-        reported = reported_luns(self.columns.values())
-        return self.namespaces.union(lun.wwid for luns in reported for lun in luns if lun.storages or lun.native)
+        reported = chain.from_iterable(reported_luns(self.columns.values()))
+        return self.namespaces.union(lun.wwid for lun in reported if lun.storages or lun.native)
 
     @cached_property
     def namespaces(self) -> frozenset[str]:
@@ -553,18 +569,14 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         if ordered == []:
             return
         for node in self.nodes:
-            facts, column = self.facts.get(node), self.columns.get(node)
-            if facts is not None and facts.maps is not None:
-                known = (each for each in facts.maps if each.listed is not None)
-                for each in (each for each in known if luns is None or each.wwid in luns):
+            examined_maps = self.facts[node].maps if node in self.facts else None
+            for map_ in examined_maps or ():
+                if map_.listed is not None and (luns is None or map_.wwid in luns):
                     yield NodeMap(
-                        node, each.wwid, each.name, each.size, each.paths_active, each.paths_total, each.flags
+                        node, map_.wwid, map_.name, map_.size, map_.paths_active, map_.paths_total, map_.flags
                     )
-            for source in column.sources if column else ():
-                is_examined = column and source is column.dm and facts is not None and facts.maps is not None
-                if column and source.doubt is None and not is_examined:
-                    wanted = source.maps if ordered is None else ordered
-                    yield from _reported(column, filter(source.maps.__contains__, wanted))
+            if column := self.columns.get(node):
+                yield from _reported_without_doubt(column, ordered, skips_dm=examined_maps is not None)
 
     def disputed_maps(self, also: Iterable[str] = ()) -> Iterator[NodeMap]:
         """Yield at least the maps of the LUNs about whose size or name nodes disagree, and `also` of these LUNs."""
@@ -630,17 +642,24 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 def lacking(facts: NodeFacts) -> frozenset[str]:
     """Return the needs of rules that these facts do not meet, or only in part."""
     unread = {gap.kind for gap in facts.unexamined}
-    asked = [disk for disk in facts.disks or () if disk.map and disk.device.startswith("sd")]
-    lacks: Mapping[Need, object] = {
+    is_lacking: Mapping[Need, bool] = {
         "maps": facts.maps is None,
         "disks": facts.disks is None or Unread.DISKS in unread,
-        "lvm": Unread.LVM in unread or facts.lvm_skipped,
+        "lvm": Unread.LVM in unread or bool(facts.lvm_skipped),
         "files": Unread.CONFIGURATION in unread,
         "wwids": facts.wwids is None,
         "effective": facts.effective is None,
-        "answers": facts.disks is None or (asked and not any(disk.answered for disk in asked)),
+        "answers": _lacks_answers(facts),
     }
-    return frozenset(need for need, is_lacking in lacks.items() if is_lacking)
+    return frozenset(need for need in is_lacking if is_lacking[need])
+
+
+def _lacks_answers(facts: NodeFacts) -> bool:
+    """Return whether the disks are unknown, or none of the SCSI paths gave its id."""
+    if facts.disks is None:
+        return True
+    paths = [disk for disk in facts.disks if disk.map and disk.device.startswith("sd")]
+    return bool(paths) and not any(disk.answered for disk in paths)
 
 
 def code_of(cause: CauseEntry) -> str:
@@ -674,6 +693,14 @@ def suspension_blocks_user(column: Column | None, wwid: str) -> bool:
     known = column.published.users
     may_hide_users = bool(known.unseen or known.cut)
     return may_hide_users or any(wwid in user.luns and user.kind != GROUP for user in known.users)
+
+
+def _reported_without_doubt(column: Column, luns: Sequence[str] | None, *, skips_dm: bool) -> Iterator[NodeMap]:
+    """Yield a node's maps and namespaces of all LUNs or of these. `skips_dm`: only the namespaces."""
+    for source in column.sources:
+        if source.doubt is None and not (skips_dm and source is column.dm):
+            wanted = source.maps if luns is None else luns
+            yield from _reported(column, filter(source.maps.__contains__, wanted))
 
 
 def _reported(column: Column, luns: Iterable[str]) -> Iterator[NodeMap]:

@@ -203,9 +203,15 @@ class ProblemImpact(Struct, frozen=True, rename="kebab"):
         if self.queued_until is None:
             return "I/O fails now" if self.io_fails else ""
         seconds = self.queued_until - now
-        moment = f"in about {seconds} s" if seconds > 0 else "at any moment"
-        scope = "the deadline of some LUNs is unknown; on others, " if self.deadline_unknown and seconds > 0 else ""
-        return f"{'some I/O fails now; ' if self.io_fails else ''}{scope}queued I/O can fail {moment}"
+        clauses = ["some I/O fails now"] if self.io_fails else []
+        if seconds <= 0:
+            clauses.append("queued I/O can fail at any moment")
+        elif self.deadline_unknown:
+            clauses.append("the deadline of some LUNs is unknown")
+            clauses.append(f"on others, queued I/O can fail in about {seconds} s")
+        else:
+            clauses.append(f"queued I/O can fail in about {seconds} s")
+        return "; ".join(clauses)
 
 
 #: The API has another schema of this name: an invalid line of a file.

@@ -1,4 +1,51 @@
-"""The catalog of rules for status, doctor, audit and alerts. Each is one function in one of these modules."""
+"""The catalog of rules for status, doctor, audit and alerts. Each is one function in one of these modules.
+
+To add a rule, put a function into the module of its subject, such as `luns.py`. The catalog finds it there:
+
+    @rule(
+        "many-paths",  # the code, which never changes
+        "warning",  # it sends an alert, unless `is_advice=True`
+        "The LUN has more paths than its array supports.",  # the meaning: the fact and the risk
+        "On NODE, compare `multipath -ll WWID` with your zones.",  # the remedy
+        title="{luns} {have} too many paths on {nodes}",
+        action="check the zones",  # the first step of the remedy
+    )
+    def many_paths(examined: Examined) -> Iterator[Match]:
+        return per_lun((map_ for map_ in examined.maps() if map_.total > 32), "more than 32 paths")
+
+`findings.py` has the other properties of a `Rule`, and `per_lun`, `on_node` and `on_cluster`, which make matches.
+
+* `problems/examined.py` has all that a rule can read. `maps()` is slow in a large cluster, so prefer a shortcut such
+  as `flagged()`. A rule that reads `examined.facts` needs `is_local=True` and its `needs`, or only the doctor runs it.
+* An error needs `error_if`, the harm without which it is only a warning.
+* A new module needs its place in `RULES` below, and a rule in `current/` its place in `_CURRENT_FAILURES`.
+* A remedy has complete commands in backticks, and placeholders in capitals. NODE, WWID and MAP are filled in, and
+  `Match.names` gives the others. Outside of commands, WWID is a word, and `{WWID}` is the value.
+* If the remedy has a command of pathfleet, give audits another one in `without_agent`. If it changes multipath.conf or
+  `wwids`, give managed nodes another one in `if_managed`. `problems/distribution.py` has steps by distribution.
+* Write no warnings about the state of the node, because the table in `core/fabric/guards.py` adds them by command.
+  A new command that can hang or fail I/O needs a row there.
+
+Test it in `tests/core/doctor/rules/`, with the clusters of `tests/core/examined.py`:
+
+    def test_many_paths_are_a_warning():
+        examined = healthy(facts={"a": facts("a", maps=(map_(paths_active=33, paths_total=33),))})
+        assert [finding.nodes for finding in found(examined, "many-paths")] == [("a",)]
+
+`found` also runs all other rules, and compares each with and without the shortcuts. Then:
+
+1. Run `tools/write_reference.py` and `tools/write_openapi.py`, because both documents list all codes.
+2. Give each new command a row in `tests/remedies/table.py`. One of pathfleet also needs a case in
+   `tests/truth/test_remedies.py`.
+3. Run `pytest tests/core/doctor tests/remedies/test_table.py`, and add the rule to `CHANGELOG.md`.
+
+Before you reword a text, check what depends on it:
+
+* An acceptance can store a checksum of `Match.seen`, so other words end it. `tests/upgrade/test_alerts.py` compares
+  that evidence with the previous release.
+* `named` in `cluster/client/node_tasks.py` looks for the node's name in errors, so that it is not printed twice.
+* `FAILED` before a step is a format of the API (`docs/reference/api.md`), which the web UI reads.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +83,7 @@ from pathfleet.core.doctor.rules.current import broken_luns, cluster, last_repor
 
 
 def _rules(*modules: ModuleType) -> tuple[Rule, ...]:
-    return tuple(each for module in modules for each in vars(module).values() if isinstance(each, Rule))
+    return tuple(value for module in modules for value in vars(module).values() if isinstance(value, Rule))
 
 
 #: The doctor lists current failures first, the worst before the others, and otherwise in this order.

@@ -6,7 +6,9 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from pathfleet.core.doctor.findings import Examined, Match, Wording, rule
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import Examined, Match, on_nodes, rule
 from pathfleet.core.doctor.problems.distribution import rebuild_initramfs, remove_nompath
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.boot import outlook
@@ -21,78 +23,106 @@ _IF_SHARED: Final = (
     "If other hosts use the volume group, only add `noauto` to the line in /etc/fstab, and activate and mount the "
     "volume after each boot. If not, let LVM activate it."
 )
+#: Faults, their outcomes for LUNs, and their effects on mounts.
+_Prediction = tuple[tuple[Fault, ...], tuple[Outcome, ...], tuple[str, ...]]
 
 
 def _matches(examined: Examined, code: str, by_hand: str, afterward: str = "", first: str = "") -> Iterator[Match]:
-    """Yield one match for the nodes with the same faults. `by_hand` is the remedy of a fault without a command."""
-    alike = defaultdict[tuple[tuple[Fault, ...], tuple[Outcome, ...], tuple[str, ...]], list[str]](list)
-    for node, boot in examined.next_boots.items():
-        if faults := tuple(each for each in boot.faults if each.code == code):
-            outcomes = tuple(each for each in boot.outcomes if not {*faults}.isdisjoint(boot.faults_of(each)))
-            alike[faults, outcomes, (*_of_mounts(boot, faults), *_unmounted(boot, faults))].append(node)
-    for (faults, outcomes, mounts), nodes in alike.items():
-        commands = [f"`{each}`" for each in dict.fromkeys(fault.command for fault in faults) if each]
-        changes = [f"run {' and '.join(commands)}."] if commands else []
-        nompath = f"{remove_nompath(examined.distribution(nodes))}."
-        manual = (fault for fault in faults if not (fault.command or fault.is_of_iscsid_conf))
-        changes += dict.fromkeys(nompath if fault.kind == "nompath" else by_hand for fault in manual)
-        if any(fault.can_be_reset for fault in faults):
-            changes.append(f"{outlook.ALSO_IN_ISCSID_CONF}.")
-        if any(fault.is_of_iscsid_conf for fault in faults):
-            changes.append(f"copy the missing settings from the node records to {outlook.ISCSID_CONF}.")
-        where = step("On each of these nodes," if nodes[1:] else "On NODE,")
-        steps = [*(part for change in changes for part in (where, verbatim(change))), step(afterward)]
-        steps[:0] = [step(first)] if first else []
-        more = len(faults) - _FAULTS_SHOWN
-        why = [shortened(each.text, 400) for each in faults[:_FAULTS_SHOWN]] + [f"{more} more"] * (more > 0)
-        effects = [*_of_luns(examined, outcomes), *mounts]
-        seen = "; ".join(why) + (f". After a reboot, {', and '.join(effects)}" if effects else "")
-        luns = tuple(examined.luns_of(lun for each in outcomes for lun in split(each.luns)))
-        is_one = len(nodes) == 1
+    """Yield one match for the nodes with the same faults of this code, and the same effects.
+
+    `by_hand` is the change for a fault without a command. The remedy begins with `first`, and ends with `afterward`.
+    """
+    for (faults, outcomes, mount_effects), nodes in _nodes_by_prediction(examined, code).items():
+        steps = [step(first)] if first else []
+        where = step("On each of these nodes," if len(nodes) > 1 else "On NODE,")
+        for change in _changes(faults, by_hand, examined.distribution(nodes)):
+            steps += (where, verbatim(change))
+        steps.append(step(afterward))
         if len(faults) >= outlook.MOST_FAULTS:
             steps.append(step("Further ones may be listed after these."))
-        yield Match(
-            "node" if is_one else "cluster",
-            nodes[0] if is_one else "cluster",
-            seen,
-            tuple(nodes),
-            luns=tuple(sorted(luns)),
-            key="" if is_one else f"like-{nodes[0]}",
-            wording=Wording(steps=tuple(steps)),
-        )
+        seen = _evidence(faults, [*_lun_effects(examined, outcomes), *mount_effects])
+        luns = examined.luns_of(mark for outcome in outcomes for mark in split(outcome.luns))
+        match = on_nodes(nodes, seen, key=f"like-{nodes[0]}")
+        yield replace(match, luns=tuple(sorted(luns))).with_wording(steps=tuple(steps))
 
 
-def _of_luns(examined: Examined, outcomes: Sequence[Outcome]) -> Iterator[str]:
-    """Yield what LUNs have after a boot, such as "LUN erp has 1 of 2 paths"."""
-    alike = defaultdict[str, list[str]](list)
-    for each in sorted(outcomes, key=lambda each: (each.back + each.unknown, each.paths)):
-        most = each.back + each.unknown
-        paths = f"{'at most ' * bool(each.unknown)}{most} of {each.paths} paths" if most else "no path"
-        alike["no map" if most and each.map is False else paths] += split(each.luns)
-    for what, marks in alike.items():
-        names = [examined.label(wwid) for wwid in examined.luns_of(marks[:1])]
-        count = f"{len(marks):,} LUNs have" if marks[1:] else f"LUN {listed(names)} has" if names else "1 LUN has"
-        yield f"{count} {what}"
+def _nodes_by_prediction(examined: Examined, code: str) -> dict[_Prediction, list[str]]:
+    """Group the nodes that have faults of this code."""
+    nodes = defaultdict[_Prediction, list[str]](list)
+    for node, boot in examined.next_boots.items():
+        if faults := tuple(fault for fault in boot.faults if fault.code == code):
+            outcomes = tuple(outcome for outcome in boot.outcomes if set(faults).intersection(boot.faults_of(outcome)))
+            nodes[faults, outcomes, (*_fstab_effects(boot, faults), *_unmounted(boot, faults))].append(node)
+    return nodes
+
+
+def _changes(faults: Sequence[Fault], by_hand: str, distribution: str) -> list[str]:
+    """Return the clauses that repair faults: their commands, then each manual change once."""
+    commands = dict.fromkeys(f"`{fault.command}`" for fault in faults if fault.command)
+    changes = [f"run {' and '.join(commands)}."] if commands else []
+    manual = (fault for fault in faults if not (fault.command or fault.is_of_iscsid_conf))
+    nompath = f"{remove_nompath(distribution)}."
+    changes += dict.fromkeys(nompath if fault.kind == "nompath" else by_hand for fault in manual)
+    if any(fault.can_be_reset for fault in faults):
+        changes.append(f"{outlook.ALSO_IN_ISCSID_CONF}.")
+    if any(fault.is_of_iscsid_conf for fault in faults):
+        changes.append(f"copy the missing settings from the node records to {outlook.ISCSID_CONF}.")
+    return changes
+
+
+def _evidence(faults: Sequence[Fault], effects: Sequence[str]) -> str:
+    """Return the first faults, and what they do at the next boot."""
+    seen = "; ".join(shortened(fault.text, 400) for fault in faults[:_FAULTS_SHOWN])
+    if len(faults) > _FAULTS_SHOWN:
+        seen += f"; {len(faults) - _FAULTS_SHOWN} more"
+    return f"{seen}. After a reboot, {', and '.join(effects)}" if effects else seen
+
+
+def _lun_effects(examined: Examined, outcomes: Sequence[Outcome]) -> Iterator[str]:
+    """Yield what LUNs have after a boot, such as "LUN erp has 1 of 2 paths". The fewest paths come first."""
+    marks_by_state = defaultdict[str, list[str]](list)
+    for outcome in sorted(outcomes, key=lambda outcome: (outcome.back + outcome.unknown, outcome.paths)):
+        marks_by_state[_state_after_boot(outcome)] += split(outcome.luns)
+    for state, marks in marks_by_state.items():
+        if len(marks) > 1:
+            yield f"{len(marks):,} LUNs have {state}"
+        elif wwids := examined.luns_of(marks):
+            yield f"LUN {listed(map(examined.label, wwids))} has {state}"
+        else:
+            yield f"1 LUN has {state}"
+
+
+def _state_after_boot(outcome: Outcome) -> str:
+    most_paths = outcome.back + outcome.unknown
+    if not most_paths:
+        return "no path"
+    if outcome.map is False:
+        return "no map"
+    paths = f"{most_paths} of {outcome.paths} paths"
+    return f"at most {paths}" if outcome.unknown else paths
 
 
 def _unmounted(boot: NextBoot, faults: Sequence[Fault]) -> Iterator[str]:
+    """Yield the effects of the mounts that these faults prevent even if their LUNs return."""
     if places := [mount.place for mount in boot.unmounted if not {*faults}.isdisjoint(mount.faults)]:
         yield f"the node does not mount {listed(places)}"
         if not {*places}.isdisjoint(boot.stops):
             yield "it stops in emergency mode"
 
 
-def _of_mounts(boot: NextBoot, faults: Sequence[Fault]) -> tuple[str, ...]:
-    """Return what these faults do to the mounts of fstab."""
-    local = {each.name for each in boot.faults if each.code in _OF_FSTAB} | {mount.place for mount in boot.unmounted}
+def _fstab_effects(boot: NextBoot, faults: Sequence[Fault]) -> Iterator[str]:
+    """Yield what faults of one code do to the mounts of fstab."""
     if faults[0].code in _OF_FSTAB:
-        return ("the node stops in emergency mode",) if any(each.name in boot.stops for each in faults) else ()
-    if not any(each.is_of_multipathd for each in faults):
-        return ()
-    stops = [place for place in boot.stops if place not in local]
-    effects = {f"{listed(stops)} stops the node in emergency mode": stops}
-    effects[f"fstab mounts {listed(boot.one_path)} from a single path"] = [*boot.one_path]
-    return tuple(text for text, places in effects.items() if places)
+        if any(fault.name in boot.stops for fault in faults):
+            yield "the node stops in emergency mode"
+    elif any(fault.is_of_multipathd for fault in faults):
+        # these mounts fail for a reason of their own, even with multipathd
+        failing = {fault.name for fault in boot.faults if fault.code in _OF_FSTAB}
+        failing.update(mount.place for mount in boot.unmounted)
+        if stops := [place for place in boot.stops if place not in failing]:
+            yield f"{listed(stops)} stops the node in emergency mode"
+        if boot.one_path:
+            yield f"fstab mounts {listed(boot.one_path)} from a single path"
 
 
 @rule(

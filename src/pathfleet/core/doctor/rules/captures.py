@@ -25,6 +25,7 @@ from pathfleet.core.text.words import count
 
 #: A failure can begin or end between captures that are further apart.
 APART_SECONDS: Final = 600
+_UNIT_SECONDS: Final = {"day": 86400, "hour": 3600, "minute": 60}
 #: The first step and the remedy, by the kind of a trouble that a new capture does not end.
 _BY_KIND: Final = {
     "differing": (
@@ -46,8 +47,9 @@ _FIND_OPERATION: Final = (
 )
 
 
-def _on(nodes: tuple[str, ...], seen: str, title: str, key: str, luns: tuple[str, ...] = ()) -> Match:
-    if nodes[1:]:
+def _titled(nodes: tuple[str, ...], seen: str, title: str, key: str, luns: tuple[str, ...] = ()) -> Match:
+    """Return a match with its own title and key. Its subject is its only node, or else the cluster."""
+    if len(nodes) > 1:
         return Match("cluster", "cluster", seen, nodes, key=key, luns=luns, wording=Wording(title=title))
     return Match("node", "".join(nodes), seen, nodes, key=key, luns=luns, wording=Wording(title=title))
 
@@ -62,21 +64,20 @@ def _on(nodes: tuple[str, ...], seen: str, title: str, key: str, luns: tuple[str
 )
 def capture_unread(examined: Examined) -> Iterator[Match]:
     captures = examined.captures or {}
-    for node, each in captures.items():
-        if each.trouble and each.doubts is not None:
-            match = _on((node,), each.trouble, f"{node} is known only in part", node)
-            yield _by_kind(_partly_read(match, each.doubts), each.trouble_kind)
-        elif each.trouble:
-            yield _by_kind(_on((node,), each.trouble, f"{node} is unknown", node), each.trouble_kind)
-    for node, each in captures.items():
-        if each.earlier_trouble:
-            yield _on((node,), each.earlier_trouble, f"The earlier state of {node} is unknown", f"earlier:{node}")
-
-
-def _by_kind(match: Match, kind: str) -> Match:
-    return (
-        match.with_wording(action=_BY_KIND[kind][0], steps=(step(_BY_KIND[kind][1]),)) if kind in _BY_KIND else match
-    )
+    for node, capture in captures.items():
+        if not capture.trouble:
+            continue
+        match = _titled((node,), capture.trouble, f"{node} is unknown", node)
+        if capture.doubts is not None:
+            match = _partly_read(match, capture.doubts)
+        if capture.trouble_kind in _BY_KIND:
+            action, remedy = _BY_KIND[capture.trouble_kind]
+            match = match.with_wording(action=action, steps=(step(remedy),))
+        yield match
+    for node, capture in captures.items():
+        if capture.earlier_trouble:
+            title = f"The earlier state of {node} is unknown"
+            yield _titled((node,), capture.earlier_trouble, title, f"earlier:{node}")
 
 
 class _Unknown(Concerned, frozen=True):
@@ -86,19 +87,16 @@ class _Unknown(Concerned, frozen=True):
 
 
 def _partly_read(match: Match, doubts: Mapping[str, tuple[str, str]]) -> Match:
-    match = match.with_wording(steps=(step("Capture the node again."),))
-    if not doubts:
-        return match.with_wording(
-            meaning="The rows of the node were read, but it may have further LUNs or other states."
-        )
-    return replace(
-        match,
-        seen=listed(f"{why} ({name})" for name, why in doubts.values()),
-        cells=(_Unknown(match.nodes, tuple(doubts), "unknown"),),
-    ).with_wording(
-        title=broken_luns.luns_unknown.titled([name for name, _ in doubts.values()], match.nodes),
-        meaning="The state of these LUNs is unknown. The other rows of the node were read.",
-    )
+    """Return the match of a capture that is readable in part. `doubts` has a name and a reason for unknown LUNs."""
+    if doubts:
+        title = broken_luns.luns_unknown.titled([name for name, _ in doubts.values()], match.nodes)
+        meaning = "The state of these LUNs is unknown. The other rows of the node were read."
+        seen = listed(f"{reason} ({name})" for name, reason in doubts.values())
+        match = replace(match, seen=seen, cells=(_Unknown(match.nodes, tuple(doubts), "unknown"),))
+    else:
+        title = f"{match.subject} is known only in part"
+        meaning = "The rows of the node were read, but it may have further LUNs or other states."
+    return match.with_wording(title=title, meaning=meaning, steps=(step("Capture the node again."),))
 
 
 @rule(
@@ -110,23 +108,25 @@ def _partly_read(match: Match, doubts: Mapping[str, tuple[str, str]]) -> Match:
     plugin="UNKNOWN",
 )
 def no_luns(examined: Examined) -> Iterator[Match]:
-    if examined.captures is not None and examined.is_empty_audit:
-        if any(map(_uses_single_path, examined.results.values())):
-            return
-        nodes = tuple(in_order(examined.captures))
-        found = _on(nodes, "no capture has a map or a namespace", "No LUN was found", "cluster")
-        for reason in (logins.session_without_disks, logins.nvme_without_namespace):
-            if idle := next(reason.find(examined), None):
-                found = replace(found, seen=f"no disk from {idle.seen}").with_wording(
-                    action=reason.action, remedy=filled(reason.remedy, idle)
-                )
-        if failed := next(logins.without_any_session(examined), None):
-            found = replace(failed, key=found.key)
-        if bare := next(disks.disks_without_map.matches(examined), None):
-            found = replace(found, seen=bare.seen).with_wording(
-                title="No LUN has a map", action=bare.wording.action, remedy=bare.wording.remedy
-            )
-        yield _with_unchecked_maps(examined) or found
+    if examined.is_empty_audit and not any(map(_uses_single_path, examined.results.values())):
+        yield _with_unchecked_maps(examined) or _why_no_luns(examined)
+
+
+def _why_no_luns(examined: Examined) -> Match:
+    """Return the match of an audit without LUNs, with the most specific reason that another rule finds."""
+    nodes = tuple(in_order(examined.captures or ()))
+    match = _titled(nodes, "no capture has a map or a namespace", "No LUN was found", "cluster")
+    if failed_logins := next(logins.without_any_session(examined), None):
+        match = replace(failed_logins, key=match.key)
+    else:
+        for idle_rule in (logins.session_without_disks, logins.nvme_without_namespace):
+            if idle := next(idle_rule.find(examined), None):
+                match = replace(match, seen=f"no disk from {idle.seen}")
+                match = match.with_wording(action=idle_rule.action, remedy=filled(idle_rule.remedy, idle))
+    if bare := next(disks.disks_without_map.matches(examined), None):
+        match = replace(match, seen=bare.seen)
+        return match.with_wording(title="No LUN has a map", action=bare.wording.action, remedy=bare.wording.remedy)
+    return match
 
 
 def _uses_single_path(result: Examination) -> bool:
@@ -141,7 +141,7 @@ def _with_unchecked_maps(examined: Examined) -> Match | None:
     if not nodes:
         return None
     seen = "the kernel has maps, but multipathd does not report their paths"
-    match = _on(nodes, seen, "The state of all LUNs is unknown", "cluster")
+    match = _titled(nodes, seen, "The state of all LUNs is unknown", "cluster")
     return match.with_wording(
         action="capture the node again", steps=(step("Capture NODE again when multipathd works."),)
     )
@@ -164,7 +164,7 @@ def io_unclear(examined: Examined) -> Iterator[Match]:
         luns = tuple(sorted({wwid for event in events for wwid in event.luns}))
         devices = [*map(examined.label, luns), *in_order({event.device for event in events if not event.luns})]
         title = f"I/O errors of {listed(devices)} on {node} may have reached a user"
-        match = _on((node,), "; ".join(dict.fromkeys(map(_why_unclear, events))), title, node, luns)
+        match = _titled((node,), "; ".join(dict.fromkeys(map(_why_unclear, events))), title, node, luns)
         if events[0].kind == UNREAD_ERROR:
             match = match.with_wording(action="give the log in another format", steps=(step(kind_of(events[0]).step),))
         elif all(event.luns and not event.operation for event in events):
@@ -173,6 +173,7 @@ def io_unclear(examined: Examined) -> Iterator[Match]:
 
 
 def _why_unclear(harm: Event) -> str:
+    """Return why a capture does not show whether a logged error reached a user."""
     if harm.kind == UNREAD_ERROR:
         return "the log has an unknown format, which does not show who wrote the error, or when"
     if not harm.luns:
@@ -232,22 +233,24 @@ listing_config_fault = Rule(
     groups=(USERS,),
 )
 def luns_on_some_nodes(examined: Examined) -> Iterator[Match]:
-    if examined.captures is None:
+    """Yield one match for the LUNs that the same nodes have, those with the most nodes first."""
+    if not examined.is_audit:
         return
-    known = {node for node, column in examined.columns.items() if column.doubt is None}
-    nodes = defaultdict[str, list[str]](list)
+    readable = {node for node, column in examined.columns.items() if column.doubt is None}
+    nodes_by_lun = defaultdict[str, list[str]](list)
     for node in in_order(examined.columns):
         for wwid in {*examined.columns[node].maps, *examined.columns[node].had}:
-            nodes[wwid].append(node)
-    alike = defaultdict[tuple[str, ...], list[str]](list)
+            nodes_by_lun[wwid].append(node)
+    luns_by_nodes = defaultdict[tuple[str, ...], list[str]](list)
     aliases = examined.aliases()  # the first LUN gives the id, which no label may change
-    for wwid in sorted(nodes, key=lambda wwid: (aliases.get(wwid, wwid), wwid)):
-        if not known.issubset(nodes[wwid]):
-            alike[tuple(nodes[wwid])].append(wwid)
-    for of, luns in sorted(alike.items(), key=lambda each: -len(each[0])):
-        seen = f"not in the capture of {listed(in_order(known.difference(of)))}"
-        seen += f". LUNs: {listed(examined.label(wwid) for wwid in luns)}"
-        yield _on(of, seen, f"{count(len(luns), 'LUN')} only on {listed(of)}", luns[0], tuple(luns))
+    for wwid in sorted(nodes_by_lun, key=lambda wwid: (aliases.get(wwid, wwid), wwid)):
+        if not readable.issubset(nodes_by_lun[wwid]):
+            luns_by_nodes[tuple(nodes_by_lun[wwid])].append(wwid)
+    for nodes in sorted(luns_by_nodes, key=len, reverse=True):
+        luns = tuple(luns_by_nodes[nodes])
+        seen = f"not in the capture of {listed(in_order(readable.difference(nodes)))}"
+        seen += f". LUNs: {listed(map(examined.label, luns))}"
+        yield _titled(nodes, seen, f"{count(len(luns), 'LUN')} only on {listed(nodes)}", luns[0], luns)
 
 
 @rule(
@@ -263,20 +266,23 @@ def luns_on_some_nodes(examined: Examined) -> Iterator[Match]:
     groups=(RESCAN,),
 )
 def one_scsi_host(examined: Examined) -> Iterator[Match]:
-    named = {(cell.node, cell.wwid) for cell in examined.broken} if examined.captures else ()
+    with_other_problem = {(cell.node, cell.wwid) for cell in examined.broken} if examined.captures else ()
     for node, capture in (examined.captures or {}).items():
         for wwid, host in capture.on_one_host.items():
-            if (node, wwid) not in named and not capture.trouble:
+            if (node, wwid) not in with_other_problem and not capture.trouble:
                 yield Match("lun", wwid, f"all paths have SCSI {host}", (node,))
 
 
-def _lost(examined: Examined, *, unlinked: bool) -> Iterator[tuple[str, LostPort]]:
-    """Yield the lost ports with their nodes, except those of connections that the causes cover."""
+def _lost_ports(examined: Examined, *, unlinked: bool) -> Iterator[tuple[str, LostPort]]:
+    """Yield each node with its lost target ports, either at HBA ports without a link or at those with one.
+
+    A port or connection that the node's report still has is left out, because the causes cover it.
+    """
     for node, capture in (examined.captures or {}).items():
-        report = examined.columns[node].published.fabric if capture.lost else None
-        known = [*connections_of(report)] if report else []
-        pairs = {(each.initiator.name, each.target.name) for each in known}
-        ports = {name for each in known for name in (each.initiator.name, each.initiator.parent)}
+        report = examined.fabric_report(node) if capture.lost else None
+        connections = list(connections_of(report)) if report else []
+        pairs = {(connection.initiator.name, connection.target.name) for connection in connections}
+        ports = {name for link in connections for name in (link.initiator.name, link.initiator.parent)}
         for lost in capture.lost:
             is_covered = lost.initiator in ports if unlinked else (lost.initiator, lost.target) in pairs
             if lost.is_unlinked == unlinked and not is_covered:
@@ -293,21 +299,23 @@ def _lost(examined: Examined, *, unlinked: bool) -> Iterator[tuple[str, LostPort
     action="check the cable and the switch port",
 )
 def host_port_down(examined: Examined) -> Iterator[Match]:
-    targets = defaultdict[tuple[str, str], set[str]](set)
+    """Yield one match for the HBA ports that have lost the same target ports."""
+    targets_by_port = defaultdict[tuple[str, str], set[str]](set)
     labels = {}
-    for node, each in _lost(examined, unlinked=True):
-        labels[node, each.initiator] = f"{node} {each.host or port_name(each.initiator)}"
-        targets[node, each.initiator].add(each.target)
-    alike = defaultdict[frozenset[str], list[tuple[str, str]]](list)
-    for port in sorted(targets):
-        alike[frozenset(targets[port])].append(port)
-    for lost, ports in alike.items():
-        nodes, named = tuple(in_order(dict(ports))), listed(f"{port_name(port)} on {node}" for node, port in ports)
+    for node, lost in _lost_ports(examined, unlinked=True):
+        labels[node, lost.initiator] = f"{node} {lost.host or port_name(lost.initiator)}"
+        targets_by_port[node, lost.initiator].add(lost.target)
+    ports_by_targets = defaultdict[frozenset[str], list[tuple[str, str]]](list)
+    for port in sorted(targets_by_port):
+        ports_by_targets[frozenset(targets_by_port[port])].append(port)
+    for targets, ports in ports_by_targets.items():
+        nodes = tuple(in_order(dict(ports)))
         title = f"{len(ports)} HBA ports on {listed(nodes)} are down"
         if len(ports) == 1:
             title = f"{labels[ports[0]]}: link is down"
-        seen = f"no link at {named}; lost since the boot: {listed(map(port_name, sorted(lost)))}"
-        yield _on(nodes, seen, title, "/".join(ports[0]))
+        places = listed(f"{port_name(initiator)} on {node}" for node, initiator in ports)
+        seen = f"no link at {places}; lost since the boot: {listed(map(port_name, sorted(targets)))}"
+        yield _titled(nodes, seen, title, "/".join(ports[0]))
 
 
 @rule(
@@ -320,19 +328,22 @@ def host_port_down(examined: Examined) -> Iterator[Match]:
     action="check the target ports and the zoning",
 )
 def target_ports_lost(examined: Examined) -> Iterator[Match]:
-    losses = defaultdict[tuple[str, tuple[str, ...]], list[tuple[str, LostPort]]](list)
-    for node, each in _lost(examined, unlinked=False):
-        losses[each.target, each.reached_by].append((node, each))
-    alike = defaultdict[tuple[tuple[str, ...], tuple[str, ...]], list[tuple[str, LostPort]]](list)
-    for (_, others), of in losses.items():
-        alike[tuple(in_order(dict(of))), others] += of
-    for (nodes, others), of in alike.items():
-        targets = sorted({each.target for _, each in of})
-        initiators = sorted({port_name(lost.initiator) for _, lost in of})
+    """Yield one match for the target ports that the same nodes have lost, and the same peers still reach."""
+    by_target = defaultdict[tuple[str, tuple[str, ...]], list[tuple[str, LostPort]]](list)
+    for node, lost in _lost_ports(examined, unlinked=False):
+        by_target[lost.target, lost.reached_by].append((node, lost))
+    by_nodes = defaultdict[tuple[tuple[str, ...], tuple[str, ...]], list[LostPort]](list)
+    for (_, peers), losses in by_target.items():
+        nodes = tuple(in_order(dict(losses)))
+        by_nodes[nodes, peers] += (lost for _, lost in losses)
+    for (nodes, peers), ports in by_nodes.items():
+        targets = sorted({lost.target for lost in ports})
+        initiators = sorted({port_name(lost.initiator) for lost in ports})
         seen = f"{listed(map(port_name, targets))}, formerly reached from {listed(initiators)}"
-        seen += f"; still reached by {listed(in_order(others))}" if others else ""
+        if peers:
+            seen += f"; still reached by {listed(in_order(peers))}"
         title = f"{listed(nodes)} lost {count(len(targets), 'target port')} since the boot"
-        yield replace(_on(nodes, seen, title, f"{nodes[0]}/{targets[0]}"), severity=None if others else "info")
+        yield replace(_titled(nodes, seen, title, f"{nodes[0]}/{targets[0]}"), severity=None if peers else "info")
 
 
 @rule(
@@ -367,14 +378,15 @@ def paths_failed_often(examined: Examined) -> Iterator[Match]:
         if paths := [failed for failed in capture.often_failed if failed.device]:
             luns = tuple(sorted({path.wwid for path in paths}))
             title = f"{count(len(paths), 'path')} of {node} failed far more often than others"
-            yield _on((node,), "; ".join(_failures_by_connection(paths)), title, node, luns)
+            yield _titled((node,), "; ".join(_failures_by_connection(paths)), title, node, luns)
         if sums := {failed.wwid: failed.count for failed in capture.often_failed if not failed.device}:
             seen = listed(f"{total} path failures of {examined.label(wwid)}" for wwid, total in sums.items())
-            match = _on((node,), seen, f"Paths of {node} failed often", f"{node}:info", tuple(sorted(sums)))
+            match = _titled((node,), seen, f"Paths of {node} failed often", f"{node}:info", tuple(sorted(sums)))
             yield replace(match, severity="info")
 
 
 def _failures_by_connection(paths: Sequence[OftenFailed]) -> Iterator[str]:
+    """Yield how often the paths between each pair of ports have failed."""
     by_ends = defaultdict[tuple[str, str], dict[str, int]](dict)
     for path in paths:
         by_ends[path.initiator, portal_of(path.target)][path.device] = path.count
@@ -388,11 +400,16 @@ def _failures_by_connection(paths: Sequence[OftenFailed]) -> Iterator[str]:
 
 def apart(captures: Mapping[str, Captured]) -> str | None:
     """Return a sentence if the captures may show different moments."""
-    times = sorted((each.time, node) for node, each in captures.items() if each.time is not None)
-    if times and (seconds := times[-1][0] - times[0][0]) > APART_SECONDS:
-        unit, name = next(each for each in ((86400, "day"), (3600, "hour"), (60, "minute")) if seconds >= 2 * each[0])
-        return f"The captures of {times[0][1]} and {times[-1][1]} are {count(seconds // unit, name)} apart."
-    return None
+    times = sorted((capture.time, node) for node, capture in captures.items() if capture.time is not None)
+    if not times:
+        return None
+    first_time, first_node = times[0]
+    last_time, last_node = times[-1]
+    seconds = last_time - first_time
+    if seconds <= APART_SECONDS:
+        return None
+    unit = next(unit for unit, length in _UNIT_SECONDS.items() if seconds >= 2 * length)
+    return f"The captures of {first_node} and {last_node} are {count(seconds // _UNIT_SECONDS[unit], unit)} apart."
 
 
 @rule(
@@ -404,4 +421,4 @@ def apart(captures: Mapping[str, Captured]) -> str | None:
 )
 def captures_apart(examined: Examined) -> Iterator[Match]:
     if examined.captures and (sentence := apart(examined.captures)):
-        yield _on(tuple(in_order(examined.captures)), sentence, "The captures show different times", "cluster")
+        yield _titled(tuple(in_order(examined.captures)), sentence, "The captures show different times", "cluster")

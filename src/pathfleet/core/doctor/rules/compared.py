@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -17,6 +18,7 @@ from pathfleet.core.doctor.findings import (
     Match,
     MatchEvidence,
     Wording,
+    on_cluster,
     on_node,
     rule,
 )
@@ -60,12 +62,19 @@ _NO_PARTS = (*OF_UNKNOWN, "lun", "path", "scattered")
     adjust=if_login_refused,
 )
 def single_point_of_failure(examined: Examined) -> Iterator[Match]:
-    for node, luns, found in _by_node((each for each in examined.weaknesses if each.part), examined):
-        first, others = found[0].own_part or found[0].part, {each.part for each in found} - {found[0].part}
-        way = "one path" if all(each.paths == 1 for each in found) else "one component each" if others else first
-        title = f"{node} reaches {count(len(luns), 'LUN')} only through {way}"
-        match = Match("node", node, _evidence(found, luns, examined), (node,), luns=luns, wording=Wording(title=title))
-        yield _after_causes(match, examined)
+    with_part = (weakness for weakness in examined.weaknesses if weakness.part)
+    for node, luns, weaknesses in _by_node(with_part, examined):
+        title = f"{node} reaches {count(len(luns), 'LUN')} only through {_shared_part(weaknesses)}"
+        yield _weakness_match(node, luns, weaknesses, examined).with_wording(title=title)
+
+
+def _shared_part(weaknesses: Sequence[Weakness]) -> str | None:
+    """Return the words for the component that all paths of a node pass."""
+    if all(weakness.paths == 1 for weakness in weaknesses):
+        return "one path"
+    if len({weakness.part for weakness in weaknesses}) > 1:
+        return "one component each"
+    return weaknesses[0].own_part or weaknesses[0].part
 
 
 @rule(
@@ -83,23 +92,30 @@ def single_point_of_failure(examined: Examined) -> Iterator[Match]:
     adjust=if_login_refused,
 )
 def luns_below_peers(examined: Examined) -> Iterator[Match]:
-    fewer = (each for each in examined.weaknesses if not each.part)
-    declared = {wwid for wwid, expected in examined.expectations.items() if expected.paths}
-    for node, luns, found in _by_node(fewer, examined, but=declared):
+    fewer = (weakness for weakness in examined.weaknesses if not weakness.part)
+    with_declared_paths = {wwid for wwid, expected in examined.expectations.items() if expected.paths}
+    for node, luns, weaknesses in _by_node(fewer, examined, but=with_declared_paths):
         title = f"{node} has fewer paths to {count(len(luns), 'LUN')} than other nodes"
-        seen, is_usual = _evidence(found, luns, examined), all(each.is_usual for each in found)
-        yield _after_causes(
-            Match("node", node, seen, (node,), luns=luns, is_advice=is_usual, wording=Wording(title=title)), examined
-        )
+        match = _weakness_match(node, luns, weaknesses, examined).with_wording(title=title)
+        yield replace(match, is_advice=all(weakness.is_usual for weakness in weaknesses))
 
 
-def _after_causes(match: Match, examined: Examined) -> Match:
+def _weakness_match(node: str, luns: tuple[str, ...], weaknesses: Collection[Weakness], examined: Examined) -> Match:
+    """Return the match of a node with its numbers of paths, the routes that it lacks, and a likely reason."""
+    sentences = [listed(dict.fromkeys(map(_path_count, weaknesses)))]
+    if routes := dict.fromkeys(route for weakness in weaknesses for route in weakness.missing):
+        sentences.append(f"No path {listed(routes)}")
+    sentences.append(f"LUNs: {listed(map(examined.label, luns))}")
+    return _with_likely_reason(Match("node", node, ". ".join(sentences), (node,), luns=luns), examined)
+
+
+def _with_likely_reason(match: Match, examined: Examined) -> Match:
     """Name a broken part that took the paths of other LUNs. A LUN that came later never had these paths."""
     node = match.subject
     for cause in examined.causes:
         if cause.state == "down" and cause.kind not in _NO_PARTS:
-            hit = {wwid for each in cause.cells if node in each.nodes for wwid in each.luns}
-            if hit and hit.isdisjoint(match.luns):
+            other_luns = {wwid for cells in cause.cells if node in cells.nodes for wwid in cells.luns}
+            if other_luns and other_luns.isdisjoint(match.luns):
                 seen = f"{match.seen}. Likely reason: {cause.title}"
                 return replace(match, seen=seen).with_wording(action="first repair the component that is down")
     if faults := examined.last_faults.get(node):
@@ -111,36 +127,40 @@ def _after_causes(match: Match, examined: Examined) -> Match:
 def _by_node(
     weaknesses: Iterable[Weakness], examined: Examined, but: Collection[str] = ()
 ) -> Iterator[tuple[str, tuple[str, ...], list[Weakness]]]:
-    """Yield each node with its weak LUNs. Those that have lost paths are left to the rules about that."""
-    luns, found = defaultdict[str, set[str]](set), defaultdict[str, list[Weakness]](list)
-    for each in weaknesses:
-        column = examined.columns.get(each.node)
-        maps, details = (column.maps, column.details) if column else ({}, {})
-        # the connections of failed or removed paths can be unknown
-        lacking = {w for w in each.luns & maps.keys() if maps[w].paths_active < maps[w].paths_total > each.paths}
-        short = (wwid for wwid in each.luns & details.keys() if details[wwid].expected > each.paths)
-        # an audit expects the paths of the peers, which does not name the part
-        is_named = examined.captures is None or not each.part
-        lacking |= {wwid for wwid in short if is_named or Flag.SINGLE_DOMAIN in details[wwid].flags}
-        if whole := each.luns.difference(but, lacking):
-            luns[each.node] |= whole
-            found[each.node].append(each)
-    return ((node, tuple(sorted(luns[node])), found[node]) for node in in_order(luns))
+    """Yield each node with its weak LUNs and their weaknesses. LUNs that have lost paths have other rules."""
+    luns = defaultdict[str, set[str]](set)
+    by_node = defaultdict[str, list[Weakness]](list)
+    for weakness in weaknesses:
+        if intact := weakness.luns.difference(but, _with_lost_paths(weakness, examined)):
+            luns[weakness.node] |= intact
+            by_node[weakness.node].append(weakness)
+    return ((node, tuple(sorted(luns[node])), by_node[node]) for node in in_order(luns))
 
 
-def _evidence(weaknesses: Collection[Weakness], luns: Iterable[str], examined: Examined) -> str:
-    sentences = [listed(dict.fromkeys(map(_counts, weaknesses)))]
-    if routes := dict.fromkeys(route for weakness in weaknesses for route in weakness.missing):
-        sentences.append(f"No path {listed(routes)}")
-    sentences.append(f"LUNs: {listed(map(examined.label, luns))}")
-    return ". ".join(sentences)
+def _with_lost_paths(weakness: Weakness, examined: Examined) -> Iterator[str]:
+    """Yield the LUNs that may look weak only because the connections of failed or removed paths are unknown."""
+    column = examined.columns.get(weakness.node)
+    if column is None:
+        return
+    maps = column.maps
+    for wwid in weakness.luns & maps.keys():
+        if maps[wwid].paths_total > max(maps[wwid].paths_active, weakness.paths):
+            yield wwid
+    # an audit expects the paths of the peers, and its problem about fewer paths does not name the part
+    would_hide_part = examined.is_audit and weakness.part
+    details = column.details
+    for wwid in weakness.luns & details.keys():
+        has_removed_paths = details[wwid].expected > weakness.paths
+        if has_removed_paths and (not would_hide_part or Flag.SINGLE_DOMAIN in details[wwid].flags):
+            yield wwid
 
 
-def _counts(found: Weakness) -> str:
-    through = f" through {found.part}" if found.part else ""
-    return (
-        count(found.paths, "path") + through + (f" where a peer has {found.best}" if found.best > found.paths else "")
-    )
+def _path_count(weakness: Weakness) -> str:
+    """Return a phrase such as `2 paths through host3 where a peer has 4`."""
+    text = count(weakness.paths, "path")
+    if weakness.part:
+        text += f" through {weakness.part}"
+    return f"{text} where a peer has {weakness.best}" if weakness.best > weakness.paths else text
 
 
 @rule(
@@ -206,13 +226,15 @@ def _shared_but_not_by_all(columns: Collection[Column]) -> set[str]:
     adjust=if_not_logged_in,
 )
 def no_optimized_path(examined: Examined) -> Iterator[Match]:
-    by_peers = "luns-below-expected" if examined.captures is not None else None  # no path has failed then
-    troubled = {(each.node, each.wwid) for each in examined.broken if each.code != by_peers}
-    for wwid, values in examined.answers(examination.NON_OPTIMIZED).items():
-        nodes = (node for of in values.values() for node in of if wwid not in examined.explained.get(node, ()))
-        if whole := tuple(in_order(node for node in nodes if (node, wwid) not in troubled)):
-            detail = "all paths are non-optimized"
-            yield Match("lun", wwid, f"{detail} on {listed(whole)}", whole, evidence=MatchEvidence(detail=detail))
+    # a LUN with failed paths has another problem; in an audit, `luns-below-expected` only compares it with peers
+    harmless_code = "luns-below-expected" if examined.is_audit else None
+    troubled = {(cell.node, cell.wwid) for cell in examined.broken if cell.code != harmless_code}
+    evidence = MatchEvidence(detail="all paths are non-optimized")
+    for wwid, nodes_by_value in examined.answers(examination.NON_OPTIMIZED).items():
+        reporting = in_order(chain.from_iterable(nodes_by_value.values()))
+        without_cause = (node for node in reporting if wwid not in examined.explained.get(node, ()))
+        if nodes := tuple(node for node in without_cause if (node, wwid) not in troubled):
+            yield Match("lun", wwid, f"{evidence.detail} on {listed(nodes)}", nodes, evidence=evidence)
 
 
 @rule(
@@ -227,13 +249,18 @@ def no_optimized_path(examined: Examined) -> Iterator[Match]:
     needs=("cluster",),
 )
 def iscsi_initiator_name_shared(examined: Examined) -> Iterator[Match]:
-    nodes = defaultdict[str, set[str]](set)
+    nodes_by_name = defaultdict[str, set[str]](set)
     for node, result in examined.results.items():
         for name in result.initiators:
-            nodes[name.lower()].add(node)  # RFC 3722
-    if shared := {name: in_order(of) for name, of in sorted(nodes.items()) if len(of) > 1}:
-        seen = "; ".join(f"{shortened(name)} on {listed(of)}" for name, of in shared.items())
-        yield Match("cluster", "cluster", seen, tuple(in_order({node for of in shared.values() for node in of})))
+            nodes_by_name[name.lower()].add(node)  # RFC 3722
+    return shared_names(dict(sorted(nodes_by_name.items())))
+
+
+def shared_names(nodes_by_name: Mapping[str, Collection[str]]) -> Iterator[Match]:
+    """Yield one match for all names that several nodes have."""
+    if shared := {name: nodes for name, nodes in nodes_by_name.items() if len(nodes) > 1}:
+        seen = "; ".join(f"{shortened(name)} on {listed(in_order(nodes))}" for name, nodes in shared.items())
+        yield on_cluster(seen, set().union(*shared.values()))
 
 
 @rule(
@@ -246,32 +273,32 @@ def iscsi_initiator_name_shared(examined: Examined) -> Iterator[Match]:
     needs=("effective", "cluster"),
 )
 def settings_differ(examined: Examined) -> Iterator[Match]:
+    """Yield a match for each keyword that differs. LUNs with the same settings on the same nodes share it."""
     if examined.is_rolling:
         return
-    alike = defaultdict[tuple[tuple[str, tuple[str, ...]], ...], list[str]](list)
-    for wwid, values in sorted(examined.answers(examination.SETTINGS, differing=True).items()):
-        alike[tuple(values.items())].append(wwid)
-    for answers, luns in alike.items():
-        told = defaultdict[str, dict[str, list[str]]](dict)
-        for settings, nodes in answers:
-            for key, _, value in (each.partition("=") for each in settings.split(";")):
-                told[key].setdefault(value, []).extend(nodes)
-        for key, of in ((shortened(key, 40), of) for key, of in told.items() if len(of) > 1):
-            seen = "; ".join(f"{value[:60]!r} on {listed(in_order(nodes))}" for value, nodes in of.items())
-            seen = f"{key} is {seen}. LUNs: {listed(map(examined.label, luns))}"
-            concerned = tuple(in_order(node for each in of.values() for node in each))
-            if silent := [node for node in concerned if (column := examined.columns.get(node)) and column.doubt]:
-                seen += f". There is no current report of {listed(silent)}, so that value can be out of date"
-            title = f"Nodes differ in {key}"
-            yield Match(
-                "cluster",
-                "cluster",
-                seen,
-                concerned,
-                luns=tuple(luns),
-                key=f"{key}:{luns[0]}",
-                wording=Wording(title=title),
-            )
+    luns_by_settings = defaultdict[tuple[tuple[str, tuple[str, ...]], ...], list[str]](list)
+    for wwid, nodes_by_settings in sorted(examined.answers(examination.SETTINGS, differing=True).items()):
+        luns_by_settings[tuple(nodes_by_settings.items())].append(wwid)
+    for all_settings, luns in luns_by_settings.items():
+        by_keyword = defaultdict[str, dict[str, list[str]]](dict)
+        for settings, nodes in all_settings:
+            for setting in settings.split(";"):
+                keyword, _, value = setting.partition("=")
+                by_keyword[keyword].setdefault(value, []).extend(nodes)
+        for keyword, nodes_by_value in by_keyword.items():
+            if len(nodes_by_value) > 1:
+                yield _keyword_match(shortened(keyword, 40), nodes_by_value, luns, examined)
+
+
+def _keyword_match(keyword: str, values: Mapping[str, list[str]], luns: list[str], examined: Examined) -> Match:
+    """Return the match of a keyword whose `values` differ. Each value has its nodes."""
+    places = "; ".join(f"{value[:60]!r} on {listed(in_order(nodes))}" for value, nodes in values.items())
+    seen = f"{keyword} is {places}. LUNs: {listed(map(examined.label, luns))}"
+    nodes = in_order(chain.from_iterable(values.values()))
+    if silent := [node for node in nodes if node in examined.columns and examined.columns[node].doubt]:
+        seen += f". There is no current report of {listed(silent)}, so that value can be out of date"
+    match = replace(on_cluster(seen, nodes), key=f"{keyword}:{luns[0]}", luns=tuple(luns))
+    return match.with_wording(title=f"Nodes differ in {keyword}")
 
 
 class _Port(NamedTuple):
@@ -316,7 +343,7 @@ def _ports_by_array(examined: Examined) -> list[set[_Port]]:
     arrays = DisjointSets()
     ports_by_portal = defaultdict[str, set[_Port]](set)
     for node, result in examined.results.items():
-        report = examined.columns[node].published.fabric if node in examined.columns else None
+        report = examined.fabric_report(node)
         if report is None:
             continue
         for initiator_place, target_place, _ in report.nexuses:

@@ -175,13 +175,13 @@ def if_retiring(examined: Examined, match: Match) -> Match:
 
 def if_turned_off(examined: Examined, match: Match) -> Match:
     """Return a match with the only remedy that helps if the kernels of its nodes keep multipathd from starting."""
-    words = {examined.results[node].nompath if node in examined.results else "" for node in match.nodes}
-    if not words or not words.issubset(NOMPATH):
+    arguments = {examined.results[node].nompath if node in examined.results else "" for node in match.nodes}
+    if not arguments or not arguments.issubset(NOMPATH):
         return match
-    said = step(f"The kernel runs with {' or '.join(sorted(words))}, so multipathd cannot start.")
-    action = f"remove {' and '.join(sorted(words))} from the kernel's command line"
+    reason = step(f"The kernel runs with {' or '.join(sorted(arguments))}, so multipathd cannot start.")
+    action = f"remove {' and '.join(sorted(arguments))} from the kernel's command line"
     _, remedy = _remedy_for("nompath", examined.distribution(match.nodes))
-    return match.with_wording(action=action, steps=(said, step(remedy)))
+    return match.with_wording(action=action, steps=(reason, step(remedy)))
 
 
 def _outside(disks: Disks, wwid: str) -> Iterator[list[Account]]:
@@ -196,22 +196,23 @@ def _outside(disks: Disks, wwid: str) -> Iterator[list[Account]]:
     return iter(alike.values())
 
 
-def _match(node: str, wwid: str, accounts: list[Account], *, is_fault: bool) -> Match:
+def _disks_match(node: str, wwid: str, accounts: list[Account], *, is_fault: bool) -> Match:
+    """Return the match of disks that are in no map for one reason. Unless that is a fault, it is only information."""
     first = accounts[0]
     seen = f"{listed(account.disk for account in accounts)} on {shortened(node, 100)}: {first.reason}"
-    return Match(
-        "lun", wwid, seen, (node,), {"DEV": first.disk}, severity=None if is_fault else "info", key=first.kind
-    )
+    match = Match("lun", wwid, seen, (node,), {"DEV": first.disk}, key=first.kind)
+    return match if is_fault else replace(match, severity="info")
 
 
 def _first_few(matches: Iterable[Match]) -> Iterator[Match]:
+    """Yield a node's first matches of each reason and severity. The first of these counts the rest."""
     alike = defaultdict[object, list[Match]](list)
     for match in matches:
-        alike[match.nodes, match.key, match.severity].append(match)
-    for first, *others in alike.values():
-        more = others[_MOST - 1 :]
-        yield replace(first, seen=f"{first.seen} (not listed: {count(len(more), 'more LUN')})") if more else first
-        yield from others[: _MOST - 1]
+        alike[match.key, match.severity].append(match)
+    for group in alike.values():
+        if omitted := len(group[_MOST:]):
+            group[0] = replace(group[0], seen=f"{group[0].seen} (not listed: {count(omitted, 'more LUN')})")
+        yield from group[:_MOST]
 
 
 @rule(
@@ -230,18 +231,23 @@ def _first_few(matches: Iterable[Match]) -> Iterator[Match]:
     in_log=("path-not-added", "size-mismatch"),
 )
 def disk_outside_map(examined: Examined) -> Iterator[Match]:
-    def matches() -> Iterator[Match]:
-        for node, facts in examined.facts.items():
-            disks = Disks(facts)
-            for wwid in (map_.wwid for map_ in facts.maps or () if map_.listed):
-                # without its state, a disk can be the rest of a lost path
-                states = [disk.state for disk in disks.luns.get(wwid, ()) if not disk.map]
-                for accounts in _outside(disks, wwid) if states else ():
-                    kind, is_settled = accounts[0].kind, all(states) and not examined.is_on_demand(node, wwid)
-                    is_fault = kind == "blacklist" or (is_settled and kind != "protocol")
-                    yield _match(node, wwid, accounts, is_fault=is_fault)
+    for node, facts in examined.facts.items():
+        yield from _first_few(_outside_their_maps(node, facts, examined))
 
-    return _first_few(matches())
+
+def _outside_their_maps(node: str, facts: NodeFacts, examined: Examined) -> Iterator[Match]:
+    """Yield a match for each map of a node and each reason that keeps disks of its LUN out."""
+    disks = Disks(facts)
+    for wwid in (map_.wwid for map_ in facts.maps or () if map_.listed):
+        states = [disk.state for disk in disks.luns.get(wwid, ()) if not disk.map]
+        if not states:
+            continue
+        for accounts in _outside(disks, wwid):
+            reason = accounts[0].kind
+            # without its state, a disk can be the rest of a lost path
+            is_settled = all(states) and not examined.is_on_demand(node, wwid)
+            is_fault = reason == "blacklist" or (is_settled and reason != "protocol")
+            yield _disks_match(node, wwid, accounts, is_fault=is_fault)
 
 
 @rule(
@@ -259,31 +265,38 @@ def disk_outside_map(examined: Examined) -> Iterator[Match]:
     adjust=lambda examined, match: if_retiring(examined, _by_reason(examined, match)),
 )
 def disks_without_map(examined: Examined) -> Iterator[Match]:
-    def matches() -> Iterator[Match]:
-        for node, facts in examined.facts.items():
-            disks, mapped = Disks(facts), {map_.wwid for map_ in facts.maps or ()}
-            lines = {wwid: line for line, wwid in facts.boot.awaited} if facts.boot else {}
-            for wwid, its in disks.luns.items() if facts.maps is not None else ():
-                if wwid in mapped or examined.is_on_demand(node, wwid):
-                    continue
-                is_meant = bool(its[1:]) and wwid in (disks.choice.wwids or ()) and all(disk.state for disk in its)
-                for accounts in _outside(disks, wwid):
-                    is_fault = is_meant and accounts[0].kind in ("not-taken", "size")
-                    match = _match(node, wwid, accounts, is_fault=is_fault or wwid in lines)
-                    needed = f"; line {lines[wwid]} of /etc/fstab needs the map" if wwid in lines else ""
-                    yield replace(match, seen=match.seen + needed)
+    for node, facts in examined.facts.items():
+        if facts.maps is not None:
+            yield from _first_few(_without_any_map(node, facts, examined))
 
-    return _first_few(matches())
+
+def _without_any_map(node: str, facts: NodeFacts, examined: Examined) -> Iterator[Match]:
+    """Yield a match for each LUN without a map and each reason. It is a fault only if the LUN is meant to have one."""
+    disks = Disks(facts)
+    mapped = {map_.wwid for map_ in facts.maps or ()}
+    fstab_lines = {wwid: line for line, wwid in facts.boot.awaited} if facts.boot else {}
+    for wwid, paths in disks.luns.items():
+        if wwid in mapped or examined.is_on_demand(node, wwid):
+            continue
+        is_meant = len(paths) > 1 and wwid in (disks.choice.wwids or ()) and all(disk.state for disk in paths)
+        for accounts in _outside(disks, wwid):
+            if wwid in fstab_lines:
+                match = _disks_match(node, wwid, accounts, is_fault=True)
+                yield replace(match, seen=f"{match.seen}; line {fstab_lines[wwid]} of /etc/fstab needs the map")
+            else:
+                yield _disks_match(
+                    node, wwid, accounts, is_fault=is_meant and accounts[0].kind in ("not-taken", "size")
+                )
 
 
 def if_outside(examined: Examined, match: Match) -> Match:
     """Return a loss of paths with the step that adds their disks to the maps, if the nodes still have such disks."""
     cells = match.places()
-    reasons = (one for one in disk_outside_map.matches(examined) if one.severity != "info")
-    known = {(node, one.subject): one for one in reasons for node in one.nodes}
-    if not cells or not all(cell in known for cell in cells):
+    faults = (outside for outside in disk_outside_map.matches(examined) if outside.severity != "info")
+    fault_by_cell = {(node, outside.subject): outside for outside in faults for node in outside.nodes}
+    if not cells or not all(cell in fault_by_cell for cell in cells):
         return match
-    first = known[cells[0]]
+    first = fault_by_cell[cells[0]]
     usual = (step("If paths are still missing:"), *match.wording.steps) if match.wording.steps else ()
     return match.with_wording(
         action=first.wording.action, steps=(verbatim(f"{first.seen}. {first.wording.remedy}"), *usual)
@@ -291,7 +304,7 @@ def if_outside(examined: Examined, match: Match) -> Match:
 
 
 def _unless_it_lost_paths(examined: Examined, match: Match) -> Match:
-    """A guest can have had two virtual paths to a LUN."""
+    """Return a match as repeated if its LUN has lost paths. A guest can have had two virtual paths to a LUN."""
     cells = (examined.troubled_cells(node).get(match.subject) for node in match.nodes)
     return replace(match, is_repeated=any(cell and Flag.BELOW_EXPECTED in cell.flags for cell in cells))
 
@@ -313,21 +326,19 @@ def _unless_it_lost_paths(examined: Examined, match: Match) -> Match:
 )
 def local_disk_in_map(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        maps = [map_ for map_ in facts.maps or () if map_.is_local and map_.wwid not in examined.configuration.wwids]
-        policy = Disks(facts).choice.policy if maps else None
-        why = "one path to a local or virtual disk" + (f", and find_multipaths is {policy}" if policy else "")
-        yield from (
-            Match("lun", map_.wwid, f"{why} on {shortened(node, 100)}", (node,), evidence=MatchEvidence(common=why))
-            for map_ in maps
-        )
+        local = [map_.wwid for map_ in facts.maps or () if map_.is_local]
+        luns = [wwid for wwid in local if wwid not in examined.configuration.wwids]
+        if not luns:
+            continue
+        common = "one path to a local or virtual disk"
+        if policy := Disks(facts).choice.policy:
+            common += f", and find_multipaths is {policy}"
+        seen = f"{common} on {shortened(node, 100)}"
+        yield from (Match("lun", wwid, seen, (node,), evidence=MatchEvidence(common=common)) for wwid in luns)
 
 
 def explained(examined: Examined) -> set[tuple[str, str]]:
     """Return node and WWID of the maps for which these rules have a better step than to add a path."""
     matches = (*local_disk_in_map.matches(examined), *disk_outside_map.matches(examined))
-    return {
-        (node, match.subject)
-        for match in matches
-        if match.severity != "info" and not match.is_repeated
-        for node in match.nodes
-    }
+    faults = (match for match in matches if match.severity != "info" and not match.is_repeated)
+    return {(node, match.subject) for match in faults for node in match.nodes}

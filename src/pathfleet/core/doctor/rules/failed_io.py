@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
@@ -30,6 +29,7 @@ from pathfleet.core.report.users import GROUP
 from pathfleet.core.text.remedy import step
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import and_more, count
+from pathfleet.core.wire.wire import utc
 
 if TYPE_CHECKING:
     from pathfleet.core.doctor.io_errors.incidents import Incident, NodeSeries
@@ -86,9 +86,12 @@ class NodeFailure(Struct, frozen=True):
 
 def failures(examined: Examined) -> dict[str, FailedIo]:
     """Return the failures that are still errors, as one for each node."""
-    found = {node: each.published.failed_io for node, each in examined.columns.items() if each.published.failed_io}
-    shown = (node for node in in_order(found) if found[node].is_shown(examined.now))
-    return {node: replace(found[node], unchecked=None, failure_series=()) for node in shown}
+    shown = {}
+    for node, column in examined.columns.items():
+        whole = column.published.failed_io
+        if whole and whole.is_shown(examined.now):
+            shown[node] = replace(whole, unchecked=None, failure_series=())
+    return {node: shown[node] for node in in_order(shown)}
 
 
 def open_failures(examined: Examined) -> list[NodeFailure]:
@@ -104,10 +107,11 @@ def failed_cells(examined: Examined) -> frozenset[tuple[str, str]]:
 
 def failures_of(incidents: Iterable[Incident], examined: Examined) -> list[NodeFailure]:
     """Return the recent failures of some incidents, then the earlier ones. No user of a series is in two."""
-    signs = acknowledged_marks(examined.mutes)
-    recent, earlier = [], []
+    acknowledged = acknowledged_marks(examined.mutes)
+    recent = []
+    earlier = []
     for series in _open_series(incidents):
-        accepted = not signs.isdisjoint(series.marks)
+        accepted = not acknowledged.isdisjoint(series.marks)
         if series.recent:
             known = filter(None, (*series.unchecked, series.recent.last))  # `last` also has restarted users
             parts = tuple(part for part in known if part.start >= series.recent.start)
@@ -130,7 +134,7 @@ def _by_node(failed: Iterable[tuple[str, FailedIo]]) -> dict[str, FailedIo]:
     return {node: by_node[node] for node in in_order(by_node)}
 
 
-def _joined(failed: Iterable[NodeFailure]) -> dict[str, FailedIo]:
+def _io_by_node(failed: Iterable[NodeFailure]) -> dict[str, FailedIo]:
     return _by_node((failure.node, failure.io) for failure in failed)
 
 
@@ -147,12 +151,14 @@ def off_clock_failures(examined: Examined) -> dict[str, FailedIo]:
 
 
 def _before(recent: FailedIo, unchecked: Iterable[FailedIo]) -> tuple[FailedIo, ...]:
+    """Return what remains of the unchecked failures without the recent one and its users."""
     named = {identity(user) for user in recent.users}
     earlier = (io for io in unchecked if not _is_counted_in(recent, io))
     return without(earlier, lambda user: identity(user) in named)
 
 
 def _is_counted_in(recent: FailedIo, unchecked: FailedIo) -> bool:
+    """Return whether an unchecked failure is a part of the recent one."""
     if unchecked.start < recent.start:
         return False
     if recent.times > 1 and (recent.cut or unchecked.cut):  # names cannot show which users both have
@@ -167,7 +173,7 @@ def is_accepted(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
 
 def luns_with_errors(node: str, failure: FailedIo | None, mutes: Iterable[Mute], now: float) -> frozenset[str]:
     """Return the LUNs of a node with recent logged errors that are not acknowledged."""
-    marked = _marked(node, failure, [mute for mute in mutes if now < mute.until], now)
+    marked = _logged_series(node, failure, [mute for mute in mutes if now < mute.until], now)
     return frozenset[str]().union(*(series.luns for series in marked))
 
 
@@ -175,50 +181,56 @@ def marked_failures(columns: Mapping[str, Column], mutes: Collection[Mute], now:
     """Return by node the failures that have `luns_with_errors`."""
     active = [mute for mute in mutes if now < mute.until]
     published = {node: column.published.failed_io for node, column in columns.items()}
-    return _by_node((node, series) for node, io in published.items() for series in _marked(node, io, active, now))
+    return _by_node(
+        (node, series) for node, io in published.items() for series in _logged_series(node, io, active, now)
+    )
 
 
-def _marked(node: str, whole: FailedIo | None, mutes: Collection[Mute], now: float) -> list[FailedIo]:
+def _logged_series(node: str, whole: FailedIo | None, mutes: Collection[Mute], now: float) -> list[FailedIo]:
+    """Return the series of a node that have recent logged errors, and are not acknowledged."""
     if whole is None or is_accepted(node, whole.serial, mutes):
         return []
     logged = (series for series in whole.all_series if series.events and series.is_shown(now))
     return [series for series in logged if not is_covered([series_mark(node, series)], mutes)]
 
 
-def at_one_time(found: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
+def at_one_time(by_node: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
     """Return failures in groups whose times overlap, the oldest first."""
-    groups, end = list[dict[str, FailedIo]](), -1
-    for node, failed in sorted(found.items(), key=lambda pair: pair[1].start):
-        if failed.start > end:
+    groups: list[dict[str, FailedIo]] = []
+    end = -1
+    for node, io in sorted(by_node.items(), key=lambda pair: pair[1].start):
+        if io.start > end:
             groups.append({})
-        groups[-1][node], end = failed, max(end, failed.end)
+        groups[-1][node] = io
+        end = max(end, io.end)
     return groups
 
 
 def unaccepted(examined: Examined) -> dict[str, FailedIo]:
     """Return by node the recent failures that are not acknowledged, or else all."""
-    return _joined(_unaccepted(failures_of(examined.io_incidents, examined)))
+    return _io_by_node(_unaccepted(failures_of(examined.io_incidents, examined)))
 
 
 def _unaccepted(failed: Iterable[NodeFailure]) -> list[NodeFailure]:
+    """Return the recent failures that are not acknowledged, or else all recent ones."""
     recent = [failure for failure in failed if failure.is_recent]
     return [failure for failure in recent if not failure.is_accepted] or recent
 
 
-def marks_of(found: Mapping[str, FailedIo]) -> tuple[str, ...]:
+def marks_of(by_node: Mapping[str, FailedIo]) -> tuple[str, ...]:
     """Return a mark for each node, which changes with a further failure."""
-    return tuple(node_mark(node, io.serial) for node, io in found.items())
+    return tuple(node_mark(node, io.serial) for node, io in by_node.items())
 
 
-def to_check(found: Mapping[str, FailedIo]) -> str:
+def to_check(by_node: Mapping[str, FailedIo]) -> str:
     """Return the sentence with the users, guests first."""
-    return f"Check {_names(found.items())}."
+    return f"Check {_user_names(by_node.items())}."
 
 
 def covered(incident: Incident, examined: Examined) -> str:
     """Return the sentence with the time and all users of an incident, for its acknowledgment."""
     failed = failures_of([incident], examined)
-    users = _names([(failure.node, failure.io) for failure in failed])
+    users = _user_names([(failure.node, failure.io) for failure in failed])
     return f"It covers the I/O errors {period(failed, examined.now)} of {users}."
 
 
@@ -228,7 +240,8 @@ def array_in_title(incident: Incident, examined: Examined) -> str:
     return listed(incident.arrays.values()) if has_several else ""
 
 
-def _names(by_node: Collection[tuple[str, FailedIo]]) -> str:
+def _user_names(by_node: Collection[tuple[str, FailedIo]]) -> str:
+    """Return the users of failures with their nodes, and the number of those that are left out."""
     nodes = [node for node, io in by_node for _ in io.users]
     users = with_one_stand_in(user for _, io in by_node for user in io.users)
     names = by_name(NodeUser(node, user.kind, user.name) for node, user in zip(nodes, users, strict=True))
@@ -257,26 +270,23 @@ def period(failed: Collection[NodeFailure], now: int) -> str:
     dated = [failure.io for failure in failed if failure.io.end]
     if not dated:
         return _as_logged(failed)
-    start, latest = _utc(min(io.start for io in dated)), _utc(max(io.latest for io in dated))
-    times = _from_to(start, latest, now)
+    times = _from_to(min(io.start for io in dated), max(io.latest for io in dated), now)
     may_go_on = any(failure.may_go_on for failure in failed)
     return f"{times} (may be ongoing)" if may_go_on else times
 
 
 def _as_logged(failed: Iterable[NodeFailure]) -> str:
+    """Return the time of failures whose log has no dates."""
     from pathfleet.core.logs.clock import undated_period  # noqa: PLC0415 - only an audit needs it
 
     return undated_period(event for failure in failed for event in failure.io.events) or _UNDATED
 
 
-def _from_to(start: datetime, end: datetime, now: int) -> str:
-    form = "%H:%M" if start.date() == _utc(now).date() else "%Y-%m-%d %H:%M"
-    first, last = start.strftime(form), end.strftime(form)
+def _from_to(start: int, end: int, now: int) -> str:
+    form = "%H:%M" if utc(start).date() == utc(now).date() else "%Y-%m-%d %H:%M"
+    first = utc(start).strftime(form)
+    last = utc(end).strftime(form)
     return f"at {first} UTC" if first == last else f"from {first} to {last} UTC"
-
-
-def _utc(time: int) -> datetime:
-    return datetime.fromtimestamp(min(time, 1 << 36), UTC)
 
 
 @rule(
@@ -292,10 +302,11 @@ def _utc(time: int) -> datetime:
 )
 def io_failed(examined: Examined) -> Iterator[Match]:
     for incident in examined.io_incidents:
-        yield _of_incident(incident, examined)
+        yield _incident_match(incident, examined)
 
 
-def _of_incident(incident: Incident, examined: Examined) -> Match:
+def _incident_match(incident: Incident, examined: Examined) -> Match:
+    """Return an error if an incident has recent failures, and otherwise a warning about its unchecked users."""
     failed = failures_of([incident], examined)
     recent = _unaccepted(failed)
     earlier = [failure for failure in failed if not (failure.is_recent or failure.is_accepted)]
@@ -305,10 +316,10 @@ def _of_incident(incident: Incident, examined: Examined) -> Match:
         shown = earlier or failed
         return _explained(_as_warning(match, shown, array, examined), shown, examined)
     if not any(failure.io.events for failure in recent):
-        return _as_error(match, recent, earlier, array, examined)
+        return _as_lost_paths_error(match, recent, earlier, array, examined)
     error = _explained(_as_logged_error(match, recent, earlier, array, examined), recent, examined)
     if incident.reasons == {_POOL_FULL} and len(incident.arrays) == 1 and not examined.is_audit:
-        return error.with_wording(title=_of_full_array(incident, recent, examined))
+        return error.with_wording(title=_full_array_title(incident, recent, examined))
     return error
 
 
@@ -339,11 +350,12 @@ def _without_words(incident: Incident, failed: Collection[NodeFailure], examined
 
 
 def _acknowledgment(incident: Incident, mutes: Iterable[Mute]) -> Mute | None:
+    """Return the first mute that acknowledges all series of an incident."""
     # while there are recent failures, only these decide whether the error is muted
     needed = [series for series in incident.failure_series if series.recent] or incident.failure_series
     for mute in mutes:
-        signs = acknowledged_marks([mute])
-        if not any(signs.isdisjoint(series.marks) for series in needed):
+        acknowledged = acknowledged_marks([mute])
+        if not any(acknowledged.isdisjoint(series.marks) for series in needed):
             return mute
     return None
 
@@ -360,6 +372,7 @@ def _cells(failed: Collection[NodeFailure]) -> tuple[Concerned, ...]:
 
 
 def _explained(match: Match, failed: Collection[NodeFailure], examined: Examined) -> Match:
+    """Return a match with the reasons that the logged messages of its failures give, if they have any."""
     if not any(failure.io.events for failure in failed):
         return match
     from pathfleet.core.doctor.rules.logged_io import explained  # noqa: PLC0415 - `status` rarely needs it
@@ -372,12 +385,13 @@ def _labels(failed: Iterable[NodeFailure], examined: Examined) -> list[str]:
 
 
 def _is_above_lun(io: FailedIo) -> bool:
+    """Return whether only a file system or volume had errors, and no request to its LUN is known to have failed."""
     return not io.lost_paths and all(event.kind in ABOVE_LUN for event in io.events)
 
 
 def _since(recent: Collection[NodeFailure], now: int) -> str:
     """Return only the time of the start, because logged errors may go on."""
-    start = min((_utc(failure.io.start) for failure in recent if failure.io.start), default=None)
+    start = min((failure.io.start for failure in recent if failure.io.start), default=None)
     return f"first {_from_to(start, start, now)}" if start else _as_logged(recent)
 
 
@@ -405,7 +419,7 @@ def _on_array(title: str, array: str) -> str:
     return f"Array {array}: {title}" if array else title
 
 
-def _of_full_array(incident: Incident, recent: Collection[NodeFailure], examined: Examined) -> str:
+def _full_array_title(incident: Incident, recent: Collection[NodeFailure], examined: Examined) -> str:
     where = f"{_luns_in_short(_labels(recent, examined))} on {listed(_nodes(recent))} ({users_in_short(recent)})"
     return f"Array {listed(incident.arrays.values())} is full: I/O failed on {where}, {_since(recent, examined.now)}"
 
@@ -413,48 +427,57 @@ def _of_full_array(incident: Incident, recent: Collection[NodeFailure], examined
 def _as_logged_error(
     match: Match, recent: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
 ) -> Match:
-    labels, when = _labels(recent, examined), _since(recent, examined.now)
-    title, users = _title(labels, _nodes(recent)), f" ({users_in_short(recent)})"
-    if _names_no_user(recent, examined):
-        title, users = f"I/O to {_luns_in_short(labels)} failed on {listed(_nodes(recent))}", ""
-    title = _on_array(title, array)
+    """Return a match with the title and evidence for recent failures that logged messages show."""
+    labels = _labels(recent, examined)
+    nodes = _nodes(recent)
+    names_no_user = _names_no_user(recent, examined)
     if all(_is_above_lun(failure.io) for failure in recent):
-        title = f"A volume on {_luns_in_short(labels)} had errors on {listed(_nodes(recent))}"
-    seen = f"I/O failed on {listed(labels)}, {when}. Check {_names(_joined(recent).items())}"
+        title = f"A volume on {_luns_in_short(labels)} had errors on {listed(nodes)}"
+    elif names_no_user:
+        title = _on_array(f"I/O to {_luns_in_short(labels)} failed on {listed(nodes)}", array)
+    else:
+        title = _on_array(_title(labels, nodes), array)
+    if not names_no_user:
+        title += f" ({users_in_short(recent)})"
+    when = _since(recent, examined.now)
+    seen = f"I/O failed on {listed(labels)}, {when}. Check {_user_names(_io_by_node(recent).items())}"
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
-    return replace(match, seen=seen).with_wording(title=f"{title}{users}, {when}")
+    return replace(match, seen=seen).with_wording(title=f"{title}, {when}")
 
 
 def _as_warning(match: Match, failed: Collection[NodeFailure], array: str, examined: Examined) -> Match:
-    where = f"on {listed(_labels(failed, examined))} " if any(failure.io.events for failure in failed) else ""
-    whom = _luns_in_short(_labels(failed, examined)) if _names_no_user(failed, examined) else users_in_short(failed)
-    return replace(
-        match, severity="warning", seen=f"I/O failed {where}{_to_check_since(failed, examined.now)}"
-    ).with_wording(
-        title=_on_array(f"{whom} had I/O errors on {listed(_nodes(failed))}", array),
+    """Return a match as a warning, for failures that are no longer recent and whose users still need a check."""
+    labels = _labels(failed, examined)
+    where = f"on {listed(labels)} " if any(failure.io.events for failure in failed) else ""
+    victims = _luns_in_short(labels) if _names_no_user(failed, examined) else users_in_short(failed)
+    match = replace(match, severity="warning", seen=f"I/O failed {where}{_to_check_since(failed, examined.now)}")
+    return match.with_wording(
+        title=_on_array(f"{victims} had I/O errors on {listed(_nodes(failed))}", array),
         action="" if examined.is_audit else "check, then restart or acknowledge",
     )
 
 
 def _to_check_since(failed: Collection[NodeFailure], now: int) -> str:
-    return f"{period(failed, now)}. Check {_names([(failure.node, failure.io) for failure in failed])}"
+    return f"{period(failed, now)}. Check {_user_names([(failure.node, failure.io) for failure in failed])}"
 
 
-def _as_error(
+def _as_lost_paths_error(
     match: Match, failed: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
 ) -> Match:
-    recent = _joined(failed)
-    start, end = _utc(min(io.start for io in recent.values())), _utc(max(io.end for io in recent.values()))
+    """Return a match with the title and evidence for recent failures that only a loss of all paths shows."""
+    recent = _io_by_node(failed)
+    start = utc(min(io.start for io in recent.values()))
+    end = utc(max(io.end for io in recent.values()))
     times = sum(max(io.times for io in group.values()) for group in at_one_time(recent))
     how_often = f" {count(times, 'time')}" if times > 1 else ""
     labels = _labels(failed, examined)
-    where, title = listed(labels), _on_array(_title(labels, recent), array)
+    title = _on_array(_title(labels, recent), array)
     if match.key:  # only the users tell several incidents apart
         title += f": {users_in_short(failed)}"
     seen = (
-        f"I/O failed{how_often} between {start:%H:%M:%S} and {end:%H:%M:%S} UTC on {where}. "
-        f"Check {_names(recent.items())}"
+        f"I/O failed{how_often} between {start:%H:%M:%S} and {end:%H:%M:%S} UTC on {listed(labels)}. "
+        f"Check {_user_names(recent.items())}"
     )
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
@@ -489,6 +512,7 @@ def pool_nearly_full(examined: Examined) -> Iterator[Match]:
 
 
 def _recent_notices(column: Column, now: int) -> list[Event]:
+    """Return the notices of nearly full pools in the log of a node, unless they are too old to count."""
     log = column.published.log
     if log is None:
         return []

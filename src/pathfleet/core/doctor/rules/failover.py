@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, Wording, on_node, rule
+from pathfleet.core.doctor.findings import Examined, Match, on_cluster, on_node, rule
 from pathfleet.core.doctor.problems.distribution import add_kernel_argument
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.failover import SANLOCK, SANLOCK_TIMES, SBD, LongPause
@@ -27,11 +27,12 @@ _OTHER_TIMERS = (
 
 
 def _paused(examined: Examined, watcher: str) -> Iterator[tuple[str, str, LongPause]]:
-    """Yield each node with its evidence and its longest pause."""
+    """Yield each node on which a lost path pauses I/O too long for a watcher, its evidence and its worst pause."""
     for node, facts in examined.facts.items():
-        if pauses := [each for each in facts.failover.pauses if each.watcher == watcher]:
-            worst, names = max(pauses, key=lambda each: each.seconds), {m.wwid: m.name for m in facts.maps or ()}
-            luns = listed(names.get(each.wwid, each.wwid) for each in pauses)
+        if pauses := [pause for pause in facts.failover.pauses if pause.watcher == watcher]:
+            worst = max(pauses, key=lambda pause: pause.seconds)
+            names = {map_.wwid: map_.name for map_ in facts.maps or ()}
+            luns = listed(names.get(pause.wwid, pause.wwid) for pause in pauses)
             yield node, f"one lost path pauses {luns} for up to {worst.seconds} s", worst
 
 
@@ -57,8 +58,8 @@ def sbd_timeout_short(examined: Examined) -> Iterator[Match]:
         # sbd(8): msgwait is twice the watchdog timeout, and Pacemaker waits a fifth longer
         watchdog = (pause.seconds // 5 + 2) * 5
         names = {"WATCHDOG": watchdog, "MSGWAIT": 2 * watchdog, "STONITH": watchdog * 12 // 5}
-        found = on_node(node, f"{seen}, and the watchdog timeout is {pause.timeout} s")
-        yield replace(found, names={key: str(value) for key, value in names.items()})
+        match = on_node(node, f"{seen}, and the watchdog timeout is {pause.timeout} s")
+        yield replace(match, names={key: str(value) for key, value in names.items()})
 
 
 @rule(
@@ -111,8 +112,8 @@ def _is_scanned(facts: NodeFacts) -> bool:
     """Return whether LVM reads a stranded namespace. Without its view, only a volume on one shows that."""
     disks = [disk for disk in facts.disks or () if disk.wwid in facts.failover.stranded]
     names = {name for disk in disks for name in (disk.device, *disk.partitions)}
-    has_volume = any((each.uuid or "").startswith("LVM-") for disk in disks for each in disk.holders)
-    return has_volume or any(each.device in names for each in (facts.lvm.devices if facts.lvm else ()))
+    has_volume = any(holder.is_volume for disk in disks for holder in disk.holders)
+    return has_volume or any(scanned.device in names for scanned in (facts.lvm.devices if facts.lvm else ()))
 
 
 @rule(
@@ -130,16 +131,17 @@ def array_setting_harmful(examined: Examined) -> Iterator[Match]:
     for node, result in examined.results.items():
         for name, value in result.unmet.items():
             unmet[name].setdefault(value, []).append(node)
-    for name, row in ((name, row) for name, row in REQUIREMENTS.items() if name in unmet):
-        nodes = tuple(in_order(node for of in unmet[name].values() for node in of))
-        values = "; ".join(
-            f"{shortened(each, 40)} on {listed(in_order(of))}" for each, of in sorted(unmet[name].items())
-        )
-        wanted = row.wanted if row.wanted.isdecimal() else f'"{row.wanted}"'
-        seen = f"{row.setting} is {values}. {row.array} needs {wanted}, or {row.harm} ({row.source})"
-        title = f"{row.array} needs {wanted} for {row.setting}"
-        found = Match("cluster", "cluster", seen, nodes, key=name, wording=Wording(title=title))
-        remedy = (examined.captures is not None and row.without_agent) or row.remedy
-        if row.kernel_argument:
-            remedy += f" To keep it, {add_kernel_argument(row.kernel_argument, examined.distribution(nodes))}."
-        yield found.with_wording(steps=(step(remedy),))
+    return (_requirement_match(name, unmet[name], examined) for name in REQUIREMENTS if name in unmet)
+
+
+def _requirement_match(name: str, values: dict[str, list[str]], examined: Examined) -> Match:
+    """Return the match of a vendor's requirement. `values` has the wrong values, each with its nodes."""
+    row = REQUIREMENTS[name]
+    places = "; ".join(f"{shortened(value, 40)} on {listed(in_order(values[value]))}" for value in sorted(values))
+    wanted = row.wanted if row.wanted.isdecimal() else f'"{row.wanted}"'
+    seen = f"{row.setting} is {places}. {row.array} needs {wanted}, or {row.harm} ({row.source})"
+    match = replace(on_cluster(seen, (node for nodes in values.values() for node in nodes)), key=name)
+    remedy = row.without_agent if examined.is_audit and row.without_agent else row.remedy
+    if row.kernel_argument:
+        remedy += f" To keep it, {add_kernel_argument(row.kernel_argument, examined.distribution(match.nodes))}."
+    return match.with_wording(title=f"{row.array} needs {wanted} for {row.setting}", steps=(step(remedy),))

@@ -29,17 +29,18 @@ _IF_NOT_LONGHORN = "Otherwise log in to the other portals, so that the LUN has a
     adjust=if_login_refused,
 )
 def single_path(examined: Examined) -> Iterator[Match]:
-    alone = [map_ for map_ in examined.single_path_maps() if map_.wwid not in examined.explained.get(map_.node, ())]
-    better = explained(examined) if alone else ()
-    return _weak((map_ for map_ in alone if (map_.node, map_.wwid) not in better), "one path", examined)
+    by_cause = examined.explained
+    maps = [map_ for map_ in examined.single_path_maps() if map_.wwid not in by_cause.get(map_.node, ())]
+    with_better_step = explained(examined) if maps else ()
+    return _weak((map_ for map_ in maps if (map_.node, map_.wwid) not in with_better_step), "one path", examined)
 
 
 def _weak(maps: Iterable[NodeMap], seen: str, examined: Examined) -> Iterator[Match]:
-    """Yield the matches of these maps. Those that `single-point-of-failure` also has are apart, for each node."""
+    """Yield a match for each LUN of these maps. A map that `single-point-of-failure` has gets a repeated one."""
     usual: list[NodeMap] = []
     for map_ in maps:
         if map_.wwid in examined.weak.get(map_.node, ()):
-            yield from (replace(each, is_repeated=True) for each in per_lun([map_], seen))
+            yield from (replace(match, is_repeated=True) for match in per_lun([map_], seen))
         else:
             usual.append(map_)
     yield from per_lun(usual, seen)

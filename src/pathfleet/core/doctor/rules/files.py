@@ -16,7 +16,7 @@ from pathfleet.core.config.node_setup import DropIns, Seen
 from pathfleet.core.config.path_choice import Choice
 from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, render
 from pathfleet.core.doctor import traits
-from pathfleet.core.doctor.findings import ALLOWLISTED, ITEMS, Examined, Match, on_node, rule
+from pathfleet.core.doctor.findings import ALLOWLISTED, ITEMS, Examined, Match, on_cluster, on_node, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.disks import REMEDIES
 from pathfleet.core.facts.disks import Disks
@@ -31,13 +31,13 @@ _PROBLEMS_SHOWN = 3
 _LONE_STAR = re.compile(r'\b(\w{1,40})[ \t]+("\*"|\*(?!\S))')
 
 
-def _name(file: ConfFile) -> str:
+def _base_name(file: ConfFile) -> str:
     return file.name.rpartition("/")[2]
 
 
 def _local(facts: NodeFacts) -> list[ConfFile]:
     """Return the files that pathfleet did not write."""
-    return [file for file in facts.files if _name(file) not in (*OUR_FILES, retired.FILE)]
+    return [file for file in facts.files if _base_name(file) not in (*OUR_FILES, retired.FILE)]
 
 
 @rule(
@@ -66,20 +66,21 @@ def local_config_conflict(examined: Examined) -> Iterator[Match]:
 
 
 def _conflicts(file: ConfFile, wanted: Settings) -> Iterator[str]:
-    last = "/conf.d/" in file.name and _name(file).encode() > OVERRIDES_FILE.encode()
+    """Yield the settings of a local file that beat the cluster's: in a later file, or in a section of higher rank."""
+    is_read_later = "/conf.d/" in file.name and _base_name(file).encode() > OVERRIDES_FILE.encode()
     for key, value in of_file(file.text).items():
-        keyword = key[-1]
+        *section, keyword = key
         if value == LISTED or keyword == "reservation_key":  # keys are hidden
             continue
-        place = " ".join(part for part in key[:-1] if part)
-        ours = wanted.get(key)
-        if ours is not None:
-            if last and ours != value:
-                yield f"{place} {keyword} {value} is read after the cluster's {ours}"
-            continue
-        below = outranked(key, wanted)
-        if below is not None and below[1] != value:
-            yield f"{place} {keyword} {value} overrides the cluster's {below[0]} {keyword} {below[1]}"
+        setting = f"{' '.join(filter(None, section))} {keyword} {value}"
+        cluster_value = wanted.get(key)
+        if cluster_value is not None:
+            if is_read_later and cluster_value != value:
+                yield f"{setting} is read after the cluster's {cluster_value}"
+        elif lower := outranked(key, wanted):
+            lower_section, lower_value = lower
+            if lower_value != value:
+                yield f"{setting} overrides the cluster's {lower_section} {keyword} {lower_value}"
 
 
 @rule(
@@ -95,35 +96,47 @@ def _conflicts(file: ConfFile, wanted: Settings) -> Iterator[str]:
 )
 def config_lint(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        versions = (facts.version,) if facts.version else ()
         for file in _local(facts):
-            wrong = [
-                f"line {found.line}: {shortened(found.message)}"
-                for found in lint(_as_read(file.text, facts.effective or ""), versions=versions, is_local=True)
-                if found.severity == "error" and found.keyword != reservations.KEYWORD  # keys are hidden
-            ]
-            if wrong:
-                more = f" (and {len(wrong) - _PROBLEMS_SHOWN} more)" if len(wrong) > _PROBLEMS_SHOWN else ""
-                match = on_node(node, f"{shortened(file.name, 100)}, {'; '.join(wrong[:_PROBLEMS_SHOWN])}{more}")
-                yield replace(match, is_advice=not _fatal_lines(facts))
+            if errors := _lint_errors(file, facts):
+                seen = f"{shortened(file.name, 100)}, {'; '.join(errors[:_PROBLEMS_SHOWN])}"
+                if len(errors) > _PROBLEMS_SHOWN:
+                    seen += f" (and {len(errors) - _PROBLEMS_SHOWN} more)"
+                yield replace(on_node(node, seen), is_advice=not _fatal_lines(facts))
+
+
+def _lint_errors(file: ConfFile, facts: NodeFacts) -> list[str]:
+    """Return the lines that the node's release of multipathd ignores or misreads. Reservation keys are hidden."""
+    versions = (facts.version,) if facts.version else ()
+    remarks = lint(_as_read(file.text, facts.effective or ""), versions=versions, is_local=True)
+    errors = (remark for remark in remarks if remark.severity == "error" and remark.keyword != reservations.KEYWORD)
+    return [f"line {error.line}: {shortened(error.message)}" for error in errors]
 
 
 def _fatal_lines(facts: NodeFacts) -> list[str]:
+    """Return the lines of a node that stop or hang multipathd when it next reads its files."""
     from pathfleet.core.config.language import fatal  # noqa: PLC0415 - `status` loads the rules only to print
 
-    texts, paths = tuple(file.text for file in facts.files), tuple(file.name for file in facts.files)
+    texts = tuple(file.text for file in facts.files)
+    paths = tuple(file.name for file in facts.files)
     return fatal.lines(Seen({}, earlier=texts, paths=paths), DropIns(), facts.version)
 
 
 def _as_read(text: str, effective: str) -> str:
     """Return a file with `.*` for each lone `*` that the node's multipathd took for it, as that of RHEL does."""
-    return _LONE_STAR.sub(lambda found: fixed if (fixed := f'{found[1]} ".*"') in effective else found[0], text)
+
+    def as_taken(setting: re.Match[str]) -> str:
+        repaired = f'{setting[1]} ".*"'
+        return repaired if repaired in effective else setting[0]
+
+    return _LONE_STAR.sub(as_taken, text)
 
 
 def _if_only_paths(_: Examined, match: Match) -> Match:
+    """Return a match with other texts if the blacklist hides only some paths of its map."""
     if match.key != "paths":
         return match
-    (action, remedy), title = REMEDIES["blacklist"], f"A blacklist hides paths of maps on {listed(match.nodes)}"
+    action, remedy = REMEDIES["blacklist"]
+    title = f"A blacklist hides paths of maps on {listed(match.nodes)}"
     meaning = (
         "A blacklist in a local file hides some paths of a map. multipathd stops using them when it reads the file."
     )
@@ -146,50 +159,76 @@ def _if_only_paths(_: Examined, match: Match) -> Match:
 )
 def lun_blacklisted(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        maps = {map_.wwid: map_ for map_ in facts.maps or ()}
-        places = path_choice.places_in((file.name, file.text) for file in _local(facts))
-        if not places:
+        if places := path_choice.places_in((file.name, file.text) for file in _local(facts)):
+            yield from _blacklisted(node, facts, places, examined)
+
+
+def _blacklisted(
+    node: str, facts: NodeFacts, places: dict[path_choice.Entry, str], examined: Examined
+) -> Iterator[Match]:
+    """Yield the LUNs that the entries of local files hide, wholly or in part. `places` has the file of each entry."""
+    maps = {map_.wwid: map_ for map_ in facts.maps or ()}
+    disks = Disks(facts)
+    running = path_choice.of_output(facts.effective or "")
+    not_local = (*path_choice.of_file(examined.overrides), *(entry for entry in running if entry.is_built_in))
+    by_files = Choice({entry: "" for entry in not_local if entry.is_exception} | places)
+    as_read = Choice(dict.fromkeys(running, ""))
+    for wwid in dict.fromkeys((*examined.configuration.wwids, *maps)):
+        map_ = maps.get(wwid)
+        may_see_lun = map_ or facts.disks is None or wwid in disks.luns
+        if not may_see_lun and not _is_declared(wwid, node, examined):
             continue
-        running, disks = path_choice.of_output(facts.effective or ""), Disks(facts)
-        others = (*path_choice.of_file(examined.overrides), *(entry for entry in running if entry.is_built_in))
-        by_files = Choice({entry: "" for entry in others if entry.is_exception} | places)
-        as_read = Choice(dict.fromkeys(running, ""))
-        for wwid in dict.fromkeys((*examined.configuration.wwids, *maps)):
-            expected, map_ = examined.expectations.get(wwid), maps.get(wwid)
-            if not (map_ or facts.disks is None or wwid in disks.luns or (expected and expected.is_declared_on(node))):
-                continue
-            if not (entry := disks.hidden_by(wwid, by_files)):
-                yield from _hidden_paths(node, wwid, disks, by_files)
-                continue
-            # multipathd removes a map when it reads the blacklist, unless the map is open
-            is_used = map_ and map_.slaves[1:] and (disks.hidden_by(wwid, as_read) or _has_group(facts, map_))
-            found = Match("lun", wwid, f"hidden on {shortened(node, 100)} by {by_files.described(entry)}", (node,))
-            if wwid in examined.configuration.wwids or is_used or (expected and expected.is_declared_on(node)):
-                yield replace(found, is_advice=entry.keyword != "wwid")
-            else:  # such as a local disk or a Longhorn volume, which is meant to lose its map
-                seen = f"{found.seen}; if you want this, only run `multipathd reconfigure`"
-                # the facts do not show all users of a map
-                yield replace(
-                    found, seen=seen, severity="warning" if map_ and map_.slaves[1:] else "info", is_advice=True
-                )
+        entry = disks.hidden_by(wwid, by_files)
+        if not entry:
+            yield from _hidden_paths(node, wwid, disks, by_files)
+            continue
+        match = Match("lun", wwid, f"hidden on {shortened(node, 100)} by {by_files.described(entry)}", (node,))
+        is_expected = wwid in examined.configuration.wwids or _is_declared(wwid, node, examined)
+        if is_expected or _is_multipath_in_use(map_, facts, disks, as_read):
+            yield replace(match, is_advice=entry.keyword != "wwid")
+        else:
+            yield _maybe_on_purpose(match, map_)
+
+
+def _is_declared(wwid: str, node: str, examined: Examined) -> bool:
+    """Return whether a file of the cluster expects a LUN on a node."""
+    expected = examined.expectations.get(wwid)
+    return expected is not None and expected.is_declared_on(node)
+
+
+def _is_multipath_in_use(map_: MapFacts | None, facts: NodeFacts, disks: Disks, as_read: Choice) -> bool:
+    """Return whether a map has several paths and is known to be in use. `as_read`: the blacklist of multipathd."""
+    if map_ is None or len(map_.slaves) < 2:
+        return False
+    if disks.hidden_by(map_.wwid, as_read):  # multipathd removes a map when it reads the blacklist, unless it is open
+        return True
+    lvm_devices = facts.lvm.devices if facts.lvm else ()
+    in_groups = (device.device.rpartition("/")[2] for device in lvm_devices if device.group)
+    return map_.wwid in facts.physical_volumes or not {map_.name, map_.device}.isdisjoint(in_groups)
+
+
+def _maybe_on_purpose(match: Match, map_: MapFacts | None) -> Match:
+    """Return a hidden LUN as advice, because a local disk or a Longhorn volume is meant to lose its map."""
+    seen = f"{match.seen}; if you want this, only run `multipathd reconfigure`"
+    may_be_in_use = map_ and len(map_.slaves) > 1  # the facts do not show all users of a map
+    return replace(match, seen=seen, severity="warning" if may_be_in_use else "info", is_advice=True)
 
 
 def _hidden_paths(node: str, wwid: str, disks: Disks, settings: Choice) -> Iterator[Match]:
     """Yield a match if the next reconfigure takes some paths from a map. To leave out a protocol can be a design."""
     paths = [disk for disk in disks.candidates(wwid) if disk.is_path]
-    found = zip(paths, settings.obstacles(paths), strict=True)
-    if hidden := {path.device or "": hit.entry for path, hits in found for hit in hits if hit.is_sure and hit.entry}:
+    hidden = {}
+    for path, obstacles in zip(paths, settings.obstacles(paths), strict=True):
+        for obstacle in obstacles:
+            if obstacle.is_sure and obstacle.entry:
+                hidden[path.device or ""] = obstacle.entry
+    if hidden:
         lines = " and ".join(dict.fromkeys(map(settings.described, hidden.values())))
         seen = f"the map on {shortened(node, 100)} loses {listed(hidden)} at the next reconfigure, because of {lines}"
         is_design = all(entry.keyword == "protocol" for entry in hidden.values())
         yield Match(
-            "lun", wwid, seen, (node,), severity="info" if is_design else "warning", is_advice=True, key="paths"
+            "lun", wwid, seen, (node,), key="paths", severity="info" if is_design else "warning", is_advice=True
         )
-
-
-def _has_group(facts: NodeFacts, map_: MapFacts) -> bool:
-    volumes = (device.device.rpartition("/")[2] for device in (facts.lvm.devices if facts.lvm else ()) if device.group)
-    return map_.wwid in facts.physical_volumes or not {map_.name, map_.device}.isdisjoint(volumes)
 
 
 @rule(
@@ -210,19 +249,18 @@ def _has_group(facts: NodeFacts, map_: MapFacts) -> bool:
 def lun_retired(examined: Examined) -> Iterator[Match]:
     configured = examined.configuration
     for node, facts in examined.facts.items():
-        hidden = {wwid for file in facts.files if _name(file) == retired.FILE for wwid in retired.wwids_in(file.text)}
-        hidden.intersection_update(configured.wwids)
-        stale = {*facts.stale}
-        seen = {disk.wwid for disk in facts.disks or () if disk.device not in stale} if hidden else set()
-        # the executor ends the retirement of a LUN that is allowed here
-        for wwid in sorted(wwid for wwid in hidden if wwid in seen and not retired.is_allowed(configured, wwid, node)):
-            told = f"retired on {shortened(node, 100)}; `nodes` is {shortened(configured.wwids[wwid]['nodes'])}"
-            found, expected = Match("lun", wwid, told, (node,)), examined.expectations.get(wwid)
-            yield (
-                found
-                if expected and expected.is_declared_on(node)
-                else replace(found, severity="info", is_advice=True)
-            )
+        texts = (file.text for file in facts.files if _base_name(file) == retired.FILE)
+        retired_luns = {wwid for text in texts for wwid in retired.wwids_in(text)}.intersection(configured.wwids)
+        if not retired_luns:
+            continue
+        stale = set(facts.stale)
+        visible = {disk.wwid for disk in facts.disks or () if disk.device not in stale}
+        for wwid in sorted(retired_luns.intersection(visible)):
+            if retired.is_allowed(configured, wwid, node):
+                continue  # the executor ends the retirement
+            seen = f"retired on {shortened(node, 100)}; `nodes` is {shortened(configured.wwids[wwid]['nodes'])}"
+            match = Match("lun", wwid, seen, (node,))
+            yield match if _is_declared(wwid, node, examined) else replace(match, severity="info", is_advice=True)
 
 
 @rule(
@@ -256,11 +294,11 @@ def storage_lun_not_configured(examined: Examined) -> Iterator[Match]:
     for wwid, expected in examined.expectations.items():
         if wwid in examined.configuration.wwids or wwid in examined.provided or expected.is_learned:
             continue
-        has_it = {node: _is_in_wwids(examined, node, wwid) for node in examined.nodes if expected.on(node)}
+        listed_by_node = {node: _is_in_wwids(examined, node, wwid) for node in examined.nodes if expected.on(node)}
         used = f"used by storage {listed(expected.storages)}"
-        if lacking := tuple(node for node, found in has_it.items() if found is False):
+        if lacking := tuple(node for node, is_listed in listed_by_node.items() if is_listed is False):
             yield Match("lun", wwid, f"{used}, and not in /etc/multipath/wwids on {listed(lacking)}", lacking)
-        elif unknown := tuple(node for node, found in has_it.items() if found is None):
+        elif unknown := tuple(node for node, is_listed in listed_by_node.items() if is_listed is None):
             seen = f"{used}; it is unknown whether /etc/multipath/wwids has it on {listed(unknown)}"
             yield Match("lun", wwid, seen, unknown, severity="info", is_advice=True)
 
@@ -291,7 +329,7 @@ def reservation_key_shared(examined: Examined) -> Iterator[Match]:
     ours = render(examined.configuration, examined.overrides, "")
     texts = [text for text in (ours.baseline, ours.overrides) if text and reservations.KEYWORD in text]
     if len(examined.columns) > 1 and any(reservations.is_key(key[-1], value) for key, value in merged(texts).items()):
-        yield Match("cluster", "cluster", "the cluster configuration gives one key to all nodes")
+        yield on_cluster("the cluster configuration gives one key to all nodes")
         return
     for mark, nodes in traits.shared(examined.results, examination.KEY_CHECKSUM):
         for wwid in examined.luns_of([mark]):
@@ -309,14 +347,15 @@ def reservation_key_shared(examined: Examined) -> Iterator[Match]:
     needs=("cluster",),
 )
 def storage_names_unknown_node(examined: Examined) -> Iterator[Match]:
+    if not examined.knows_all_nodes:
+        return
     storages = examined.storages.storages
-    for storage in storages.values() if examined.columns and not examined.is_store_unread else ():
+    for storage in storages.values():
         base = volume(storage.base) if storage.base else None
-        concerns_us = storage.kind == "multipath" or (base is not None and base.storage in storages)
-        strangers = sorted((storage.nodes or frozenset()) - {*examined.columns})
-        if concerns_us and strangers:
-            seen = f"unknown nodes: {listed(strangers)}"
-            yield Match("storage", storage.id, seen, is_advice=True)
+        is_on_lun = storage.kind == "multipath" or (base is not None and base.storage in storages)
+        unknown = sorted(set(storage.nodes or ()).difference(examined.columns))
+        if is_on_lun and unknown:
+            yield Match("storage", storage.id, f"unknown nodes: {listed(unknown)}", is_advice=True)
 
 
 @rule(
@@ -330,11 +369,10 @@ def storage_names_unknown_node(examined: Examined) -> Iterator[Match]:
 )
 def drop_ins_outrank_proxmox(examined: Examined) -> Iterator[Match]:
     for node in examined.proxmox_nodes:
-        facts, column = examined.facts.get(node), examined.columns.get(node)
-        files = [file.name for file in facts.files if _name(file) != retired.FILE] if facts else []
-        names = [name for name in files if name.rpartition("/")[2].startswith("zz-pathfleet-")]
-        applied = column.published.applied if column else None
-        if names:
+        files = examined.facts[node].files if node in examined.facts else ()
+        ours = [file for file in files if _base_name(file).startswith("zz-pathfleet-")]
+        applied = examined.columns[node].published.applied
+        if names := [file.name for file in ours if _base_name(file) != retired.FILE]:
             yield on_node(node, listed(names))
         elif applied is not None and applied.digest is not None:  # the executor reports them
             yield on_node(node, f"files of configuration {shortened(applied.digest, 8)}")
@@ -356,12 +394,10 @@ def settings_ignored_by_proxmox(examined: Examined) -> Iterator[Match]:
     kept = proxmox.defaults_in(examined.overrides)
     defaults = [name for name, value in examined.configuration.defaults.items() if kept.get(name) != value]
     if defaults:
-        yield Match("cluster", "cluster", f"defaults: {listed(defaults)}")
-    for wwid, found in groupby(proxmox.ignored(examined.configuration.wwids), lambda each: each.wwid):
-        # of the properties that it has, only the value is the trouble
-        shown = (
-            f"{each.name} {each.value}" if each.name in (*proxmox.OF_LUNS, "wwid") else each.name for each in found
-        )
+        yield on_cluster(f"defaults: {listed(defaults)}")
+    supported = (*proxmox.OF_LUNS, "wwid")  # of these properties, Proxmox VE ignores only some values
+    for wwid, settings in groupby(proxmox.ignored(examined.configuration.wwids), lambda setting: setting.wwid):
+        shown = (f"{item.name} {item.value}" if item.name in supported else item.name for item in settings)
         yield Match("lun", wwid, listed(shown))
 
 
@@ -379,5 +415,5 @@ def storage_type_unknown(examined: Examined) -> Iterator[Match]:
     storages = examined.storages.storages.values() if examined.on_proxmox else ()
     for storage in storages:
         if storage.kind == "multipath":
-            users = [each.id for each in storages if (each.base or "").startswith(f"{storage.id}:")]
+            users = [other.id for other in storages if (other.base or "").startswith(f"{storage.id}:")]
             yield Match("storage", storage.id, f"the base of {listed(users)}" if users else "in storage.cfg")

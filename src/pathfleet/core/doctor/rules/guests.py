@@ -7,10 +7,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
-from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from pathfleet.core.doctor.findings import ITEMS, Examined, Match, Wording, rule
+from pathfleet.core.doctor.findings import ITEMS, Examined, Match, on_cluster, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.report.users import DEAD_DISK, GUEST, User, number_of
@@ -21,6 +20,7 @@ from pathfleet.core.text.words import count
 from pathfleet.core.use.contents import described, failed_pools, full_pools
 from pathfleet.core.use.guests.run_state import RunState, stuck_guests
 from pathfleet.core.use.reports import last_reported
+from pathfleet.core.wire.wire import utc
 
 GUEST_PAUSED: Final = "guest-paused"
 GUEST_DEAD_DISK: Final = "guest-dead-disk"
@@ -53,11 +53,11 @@ def stuck_in(examined: Examined, code: str) -> list[StuckGuest]:
     """Return the guests of one of the two problems, the latest first."""
     guests = []
     for node, column in examined.columns.items():
-        if not (of_node := stuck_guests(column)):
+        if not (stuck_on_node := stuck_guests(column)):
             continue
         report = examined.last_users.get(node) or last_reported(column)  # without those that run elsewhere now
         luns = {user.name: user.luns for user in report.users if user.kind == GUEST}
-        for stuck in of_node:
+        for stuck in stuck_on_node:
             own_code = GUEST_DEAD_DISK if stuck.reason == DEAD_DISK else GUEST_PAUSED
             if own_code == code and stuck.guest in luns:
                 guests.append(StuckGuest(node, stuck.guest, code, stuck.since, luns[stuck.guest]))
@@ -122,20 +122,14 @@ def guest_dead_disk(examined: Examined) -> Iterator[Match]:
 
 def _match(guests: list[StuckGuest], state: str, caution: str, examined: Examined) -> Match:
     """Return the match of all guests. Its evidence begins with the latest, so an acknowledgment covers no further."""
-    nodes = tuple(in_order({guest.node for guest in guests}))
     who = guests[0].name if len(guests) == 1 else count(len(guests), "guest")
     steps = [verbatim(commands_for([(guest.node, guest.name) for guest in guests], guests[0].code)), step(caution)]
     if broken := listed(dict.fromkeys(part for guest in guests for part in _broken_below(guest, examined))):
         steps.insert(0, verbatim(f"First repair {broken.replace('`', '?')}."))
-    seen = listed(f"{guest.name} has been down since {_moment(guest.since)}" for guest in guests)
-    title = f"{who} on {listed(nodes)} {state}"
-    return Match(
-        "cluster",
-        "cluster",
-        seen,
-        nodes,
-        wording=Wording(title=title, action=action_for(guests, examined), steps=tuple(steps)),
-    )
+    seen = listed(f"{guest.name} has been down since {utc(guest.since):%Y-%m-%d %H:%M:%S} UTC" for guest in guests)
+    match = on_cluster(seen, {guest.node for guest in guests})
+    title = f"{who} on {listed(match.nodes)} {state}"
+    return match.with_wording(title=title, action=action_for(guests, examined), steps=tuple(steps))
 
 
 def action_for(guests: list[StuckGuest], examined: Examined) -> str:
@@ -144,12 +138,8 @@ def action_for(guests: list[StuckGuest], examined: Examined) -> str:
     verb = "resume" if code == GUEST_PAUSED else "power-cycle"
     how = f" with `{command_for(name, code)}` on {node}" if len(guests) == 1 else ""
     action = f"{verb} {listed(guest.name for guest in guests)}{how}"
-    is_in_vain = any(part for guest in guests for part in _broken_below(guest, examined))
-    return f"repair the storage, then {action}" if is_in_vain else action
-
-
-def _moment(time: int) -> str:
-    return f"{datetime.fromtimestamp(min(time, 1 << 36), UTC):%Y-%m-%d %H:%M:%S} UTC"
+    is_storage_broken = any(part for guest in guests for part in _broken_below(guest, examined))
+    return f"repair the storage, then {action}" if is_storage_broken else action
 
 
 def _broken_below(guest: StuckGuest, examined: Examined) -> Iterator[str]:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from pathfleet.core.doctor.findings import Examined, Match, rule
 from pathfleet.core.doctor.problems.outputs import listed
+from pathfleet.core.facts.node_facts import MapFacts
 from pathfleet.core.text.words import shortened
 
 _STOP = (
@@ -40,9 +41,10 @@ def path_of_another_lun(examined: Examined) -> Iterator[Match]:
         by_map = defaultdict[str, list[Stray]](list)
         for stray in strays(facts):
             by_map[stray.wwid].append(stray)
-        for wwid, found in by_map.items():
-            devices, others = [each.device for each in found], sorted({each.other for each in found})
-            verb = "lead" if devices[1:] else "leads"
+        for wwid, paths in by_map.items():
+            devices = [path.device for path in paths]
+            others = sorted({path.other for path in paths})
+            verb = "lead" if len(devices) > 1 else "leads"
             seen = f"{listed(devices)} on {shortened(node, 100)} {verb} to LUN {listed(others)}"
             yield Match("lun", wwid, seen, (node,), {"DEV": devices[0], "OTHER": listed(others)})
 
@@ -64,19 +66,23 @@ def path_of_another_lun(examined: Examined) -> Iterator[Match]:
 )
 def disk_in_two_maps(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        how_often = Counter(device for map_ in facts.maps or () for device in map_.slaves)
-        if max(how_often.values(), default=0) < 2:
-            continue
-        maps = defaultdict[str, set[str]](set)
-        for map_ in facts.maps or ():
-            for device in map_.slaves:
-                if how_often[device] > 1:
-                    maps[device].add(map_.wwid)
-        shared = defaultdict[tuple[str, ...], list[str]](list)
-        for device, wwids in maps.items():
-            if len(wwids) > 1:
-                shared[tuple(sorted(wwids))].append(device)
-        for both, devices in shared.items():
-            verb = "are" if devices[1:] else "is"
-            seen = f"{listed(devices)} on {shortened(node, 100)} {verb} in the maps {listed(both)}"
-            yield Match("lun", both[0], seen, (node,), {"DEV": devices[0]})
+        for wwids, devices in _shared_disks(facts.maps or ()).items():
+            verb = "are" if len(devices) > 1 else "is"
+            seen = f"{listed(devices)} on {shortened(node, 100)} {verb} in the maps {listed(wwids)}"
+            yield Match("lun", wwids[0], seen, (node,), {"DEV": devices[0]})
+
+
+def _shared_disks(maps: Sequence[MapFacts]) -> dict[tuple[str, ...], list[str]]:
+    """Return the disks that are paths of several maps, by the WWIDs of these maps."""
+    map_counts = Counter(device for map_ in maps for device in map_.slaves)
+    if max(map_counts.values(), default=0) < 2:
+        return {}
+    wwids_by_disk = defaultdict[str, set[str]](set)
+    for map_ in maps:
+        for device in map_.slaves:
+            wwids_by_disk[device].add(map_.wwid)
+    shared = defaultdict[tuple[str, ...], list[str]](list)
+    for device, wwids in wwids_by_disk.items():
+        if len(wwids) > 1:
+            shared[tuple(sorted(wwids))].append(device)
+    return shared

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from pathfleet.core.doctor.findings import Examined, Match, MatchEvidence, rule
 from pathfleet.core.doctor.problems.outputs import listed
-from pathfleet.core.facts.node_facts import Disk
+from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.report.examination import PHYSICAL_VOLUMES, mark, values_in
 from pathfleet.core.text.words import shortened
 from pathfleet.core.use.reports import current_users
@@ -25,27 +25,23 @@ from pathfleet.core.use.reports import current_users
     needs=("cluster",),
 )
 def leftover_map(examined: Examined) -> Iterator[Match]:
-    known = current_users(examined.columns.values()) if examined.notes.on_demand else {}
-    for node, users in known.items():
-        if users.unseen or users.cut:
-            continue
+    if not examined.notes.on_demand:
+        return
+    for node, report in current_users(examined.columns.values()).items():
+        if report.unseen or report.cut:
+            continue  # any map may have a user that the report lacks
         maps = examined.columns[node].dm.maps
         physical_volumes = _physical_volumes(node, examined)
-        for wwid in sorted(set(maps).difference(*(each.luns for each in users.users))):
-            if mark(wwid) in physical_volumes:  # an empty one has no user, but belongs to its group
-                continue
-            # one without a path is `luns-failed`
-            if not (maps[wwid].paths_active and examined.is_on_demand(node, wwid)):
-                continue
-            # without a declaration it is no sign, because the plug-in for TrueNAS keeps all its LUNs on all nodes
-            if examined.notes.is_on_demand(examined.targets(node, wwid)) and not _is_static(wwid, node, examined):
-                yield Match(
-                    "lun",
-                    wwid,
-                    f"no known user on {shortened(node, 100)}",
-                    (node,),
-                    evidence=MatchEvidence(detail="no known user"),
-                )
+        for wwid in sorted(set(maps).difference(*(user.luns for user in report.users))):
+            if mark(wwid) in physical_volumes:
+                continue  # an empty one has no user, but belongs to its group
+            if not maps[wwid].paths_active:
+                continue  # that is `luns-failed`
+            # an admin must have declared it, because the plug-in for TrueNAS keeps all its LUNs on all nodes
+            is_declared = examined.notes.is_on_demand(examined.targets(node, wwid))
+            if is_declared and examined.is_on_demand(node, wwid) and not _is_static(wwid, node, examined):
+                seen = f"no known user on {shortened(node, 100)}"
+                yield Match("lun", wwid, seen, (node,), evidence=MatchEvidence(detail="no known user"))
 
 
 def _physical_volumes(node: str, examined: Examined) -> set[str]:
@@ -77,15 +73,26 @@ def _is_static(wwid: str, node: str, examined: Examined) -> bool:
 )
 def stale_disks(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        stale, by_lun = {*facts.stale}, defaultdict[str, list[Disk]](list)
-        for disk in facts.disks or () if stale else ():
-            by_lun[disk.wwid or ""].append(disk)
-        for wwid, disks in by_lun.items():
-            # a LUN with a map has its own findings, and `retire` would also delete a disk that still works
-            if wwid and all(disk.device in stale and not disk.map for disk in disks):
-                users = [
-                    user for each in disks for user in (*each.mounts, *(of.name or of.device for of in each.holders))
-                ]
-                seen = f"{listed(each.device for each in disks)} on {shortened(node, 100)}"
-                seen += f", in use by {listed(users)}" if users else ""
-                yield Match("lun", wwid, seen, (node,), severity="error" if users else None, is_advice=not users)
+        for wwid, disks in _with_only_stale_disks(facts).items():
+            users = []
+            for disk in disks:
+                users += [*disk.mounts, *(holder.label for holder in disk.holders)]
+            seen = f"{listed(disk.device for disk in disks)} on {shortened(node, 100)}"
+            if users:
+                yield Match("lun", wwid, f"{seen}, in use by {listed(users)}", (node,), severity="error")
+            else:
+                yield Match("lun", wwid, seen, (node,), is_advice=True)
+
+
+def _with_only_stale_disks(facts: NodeFacts) -> dict[str, list[Disk]]:
+    """Return the LUNs whose disks are all stale and in no map, with these disks."""
+    stale = set(facts.stale)
+    if not stale:
+        return {}
+    by_lun = defaultdict[str, list[Disk]](list)
+    for disk in facts.disks or ():
+        if disk.wwid:
+            by_lun[disk.wwid].append(disk)
+    # a LUN with a map has its own findings, and `retire` would also delete a disk that still works
+    others = {disk.wwid for disk in facts.disks or () if disk.map or disk.device not in stale}
+    return {wwid: disks for wwid, disks in by_lun.items() if wwid not in others}

@@ -75,39 +75,64 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     reasons = sorted(_reasons(failed), key=lambda reason: (reason.newer, rank(reason.event)))
     if not reasons:
         return match
-    pools = [(node, name) for node, io in failed for name in io.suspended_pools]
-    suspended = listed(f"ZFS pool {name} on {node}" for node, name in pools)
-    stopped = listed(f"{name} on {node}" for node, io in failed for name in io.stopped if (node, name) not in pools)
-    lost_paths = any(io.lost_paths for _, io in failed)
     names_luns = len({lun for _, io in failed for lun in io.luns}) > 1
     short = _phrases(reasons, examined, names_luns=names_luns, with_codes=False)
     exact = "; ".join(_phrases(reasons, examined, names_luns=names_luns, with_codes=True))
-    states = stopped and f"Still stopped: {stopped}", suspended and f"Still suspended: {suspended}"
-    sentences = [exact[0].upper() + exact[1:], *states, match.seen]
-    has_requests = any(reason.event.kind not in ABOVE_LUN for reason in reasons)
-    caveats = [_MAY_BE_MORE] if has_requests else []
-    repairs = _repairs(reasons, examined, lost_paths=lost_paths)
-    prevention = [_QUEUE_LONGER] if lost_paths else []
-    problem_id = match.failed_io.incident_id if match.failed_io and match.key else ALL_FAILED_IO
-    end = [] if examined.is_audit else [f"Finally run `pathfleet accept {shlex.quote(problem_id)} --acknowledge`."]
-    checks = list(_checks(failed, stopped, pools))
-    action = match.wording.action or _action(reasons[0].event, is_stopped=bool(stopped), is_suspended=bool(pools))
-    columns = examined.columns.values()
-    replaced = (node for node, io in failed if io.stopped and is_mounted_elsewhere(node, io.stopped, columns))
-    if nodes := listed(dict.fromkeys(replaced)):
-        checks = [f"Reboot {nodes}. Do not check or mount a stopped file system while another node has it mounted."]
-        action = f"reboot {nodes}"
-    steps = dict.fromkeys([*repairs, *caveats, *checks, *end, *prevention])
-    return (
-        replace(match, seen=". ".join(filter(None, sentences)))
-        .with_evidence(events=_evidence(failed, examined))
-        .with_wording(
-            title=f"{match.wording.title}: {first_few(short, _REASONS_IN_TITLE)}",
-            meaning=_OF_REQUESTS if has_requests or lost_paths else _OF_FILE_SYSTEM,
-            action=action,
-            steps=tuple(map(verbatim, steps)),
-        )
+    sentences = [exact[0].upper() + exact[1:], *_still_stopped(failed), match.seen]
+    is_of_lun = _has_failed_requests(reasons) or _has_lost_paths(failed)
+    match = replace(match, seen=". ".join(filter(None, sentences))).with_evidence(events=_evidence(failed, examined))
+    match = match.with_wording(
+        title=f"{match.wording.title}: {first_few(short, _REASONS_IN_TITLE)}",
+        meaning=_OF_REQUESTS if is_of_lun else _OF_FILE_SYSTEM,
     )
+    return _with_remedy(match, reasons, failed, examined)
+
+
+def _with_remedy(match: Match, reasons: Sequence[_Reason], failed: _Failures, examined: Examined) -> Match:
+    """Return a match with its steps: repair the reasons, check the users, acknowledge, and prevent a repetition."""
+    lost_paths = _has_lost_paths(failed)
+    steps = list(_repairs(reasons, examined, lost_paths=lost_paths))
+    if _has_failed_requests(reasons):
+        steps.append(_MAY_BE_MORE)
+    columns = examined.columns.values()
+    taken_over = (node for node, io in failed if io.stopped and is_mounted_elsewhere(node, io.stopped, columns))
+    if nodes := listed(dict.fromkeys(taken_over)):
+        action = f"reboot {nodes}"
+        steps.append(f"Reboot {nodes}. Do not check or mount a stopped file system while another node has it mounted.")
+    else:
+        action = match.wording.action or _action(reasons[0].event, failed)
+        steps += _checks(failed)
+    if not examined.is_audit:
+        problem_id = match.failed_io.incident_id if match.failed_io and match.key else ALL_FAILED_IO
+        steps.append(f"Finally run `pathfleet accept {shlex.quote(problem_id)} --acknowledge`.")
+    if lost_paths:
+        steps.append(_QUEUE_LONGER)
+    return match.with_wording(action=action, steps=tuple(map(verbatim, dict.fromkeys(steps))))
+
+
+def _has_failed_requests(reasons: Sequence[_Reason]) -> bool:
+    return any(reason.event.kind not in ABOVE_LUN for reason in reasons)
+
+
+def _has_lost_paths(failed: _Failures) -> bool:
+    return any(io.lost_paths for _, io in failed)
+
+
+def _suspended_pools(failed: _Failures) -> list[tuple[str, str]]:
+    return [(node, pool) for node, io in failed for pool in io.suspended_pools]
+
+
+def _stopped_mounts(failed: _Failures) -> str:
+    pools = _suspended_pools(failed)
+    return listed(f"{name} on {node}" for node, io in failed for name in io.stopped if (node, name) not in pools)
+
+
+def _still_stopped(failed: _Failures) -> Iterator[str]:
+    """Yield a sentence for the file systems that have not recovered, and one for the ZFS pools."""
+    if mounts := _stopped_mounts(failed):
+        yield f"Still stopped: {mounts}"
+    if pools := listed(f"ZFS pool {pool} on {node}" for node, pool in _suspended_pools(failed)):
+        yield f"Still suspended: {pools}"
 
 
 def _reasons(failed: _Failures) -> Iterator[_Reason]:
@@ -124,6 +149,7 @@ def _reasons(failed: _Failures) -> Iterator[_Reason]:
 
 
 def _phrases(reasons: Sequence[_Reason], examined: Examined, *, names_luns: bool, with_codes: bool) -> list[str]:
+    """Return each reason once in words. `names_luns` adds its LUNs, and `with_codes` the codes of the array."""
     labels: dict[str, set[str]] = {}
     for node, lun, event, _, had_no_path in reasons:
         if event.kind == NOT_SERVING:
@@ -148,15 +174,17 @@ def _never_queues(node: str, wwid: str, examined: Examined) -> bool:
     return any(node in nodes for settings, nodes in nodes_by_settings.items() if "queue_if_no_path=off" in settings)
 
 
-def _action(event: Event, *, is_stopped: bool, is_suspended: bool) -> str:
-    check = "unmount, check and mount the file system" if is_stopped else "check the guests and mounts"
-    if is_suspended:
-        check = "resume the ZFS pool"
+def _action(event: Event, failed: _Failures) -> str:
+    """Return the first step for the main reason. If the array has refused requests, its repair comes first."""
     if event.kind == RESERVED:
         check = "reboot the node if it was fenced"
-    if not is_answer(event):
-        return check
-    return f"{kind_of(event).action or 'check the array'}, then {check}"
+    elif _suspended_pools(failed):
+        check = "resume the ZFS pool"
+    elif _stopped_mounts(failed):
+        check = "unmount, check and mount the file system"
+    else:
+        check = "check the guests and mounts"
+    return f"{kind_of(event).action or 'check the array'}, then {check}" if is_answer(event) else check
 
 
 def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool) -> Iterator[str]:
@@ -181,8 +209,10 @@ def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool
         yield "Check that each LUN has a path again."
 
 
-def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]]) -> Iterator[str]:
-    for node, pool in pools[:1]:
+def _checks(failed: _Failures) -> Iterator[str]:
+    """Yield the steps after the repair: resume pools, mount stopped file systems again, and check all users."""
+    if pools := _suspended_pools(failed):
+        node, pool = pools[0]
         # zpool-clear(8): older releases never resume a pool with multihost. Newer ones check for another host first,
         # but can refuse wrongly or hang (openzfs/zfs issues 19033 and 19036).
         resume = step(
@@ -190,9 +220,9 @@ def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]]) -
             "that command can fail or hang, so reboot NODE instead."
         )
         yield worded([resume], {"NODE": node, "POOL": pool})
-    if pools[1:]:
+    if len(pools) > 1:
         yield "Do the same for the other pools."
-    if stopped:
+    if stopped := _stopped_mounts(failed):
         # backticks would make a command of a name
         names = stopped.replace("`", "?")
         yield f"Then unmount {names}, check the file system, and mount it again."
@@ -218,6 +248,7 @@ def _evidence(failed: _Failures, examined: Examined) -> tuple[LogEvent, ...]:
 
 
 def _with_luns(node: str, event: Event, examined: Examined) -> LogEvent:
+    """Return an event as evidence, with the names of its LUNs."""
     if len(event.luns) > 1:  # its device belongs to only one of them
         event = replace(event, device="")
     evidence = as_evidence(node, event)

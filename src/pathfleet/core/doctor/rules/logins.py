@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, Wording, on_node, rule
+from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, on_node, on_nodes, rule
 from pathfleet.core.doctor.problems.outputs import Concerned, listed
 from pathfleet.core.facts.boot.facts import ISCSI, Session
 from pathfleet.core.facts.logins import MOST, Pathless, record_commands
@@ -28,34 +28,43 @@ _IF_ALL_FAIL: Final = (
 #: Admins log in to one portal after the other.
 _SET_UP_SECONDS: Final = 300
 _NAMED_ELSEWHERE: Final = frozenset((Flag.BELOW_EXPECTED, Flag.SINGLE_DOMAIN))
+#: The letters of a path that is gone, or about to return.
+_LOST_PATH: Final = frozenset(("g", RETURNING))
 
 _Sessions = Sequence[Session]
 
 
 def _alike(examined: Examined, chosen: Callable[[str, Pathless], _Sessions]) -> Iterator[tuple[_Sessions, Match]]:
-    """Yield one match for the nodes with the same `chosen` sessions, which are the evidence."""
-    nodes = defaultdict[_Sessions, list[str]](list)
+    """Yield one match for the nodes with the same `chosen` sessions, together with these sessions."""
+    nodes_by_sessions = defaultdict[_Sessions, list[str]](list)
     for node, result in examined.results.items():
         if result.pathless and (sessions := chosen(node, result.pathless)):
-            nodes[tuple(sessions[:MOST])].append(node)
-    for sessions, of in nodes.items():
-        portals = defaultdict[str, set[str]](set)
-        for session in sessions:
-            portals[session.target].add(session.portal if session.port.isdecimal() else session.address)
-        seen = "; ".join(f"{target} at {listed(in_order(at))}" for target, at in portals.items())
-        first, *others = in_order(of)
-        match = Match("node", first, seen + "; there may be more" * (len(sessions) == MOST), (first, *others))
-        yield sessions, replace(match, kind="cluster", subject="cluster", key=f"like-{first}") if others else match
+            nodes_by_sessions[tuple(sessions[:MOST])].append(node)
+    for sessions, unordered in nodes_by_sessions.items():
+        nodes = in_order(unordered)
+        yield sessions, on_nodes(nodes, _portals_by_target(sessions), key=f"like-{nodes[0]}")
+
+
+def _portals_by_target(sessions: _Sessions) -> str:
+    portals = defaultdict[str, set[str]](set)
+    for session in sessions:
+        portals[session.target].add(session.portal if session.port.isdecimal() else session.address)
+    text = "; ".join(f"{target} at {listed(in_order(portals[target]))}" for target in portals)
+    return f"{text}; there may be more" if len(sessions) == MOST else text
 
 
 def _has_loss(node: str, examined: Examined) -> bool:
     """Return whether another problem is about the node's silence, or about paths that it had."""
     if (column := examined.columns.get(node)) is None:
         return False
-    report, result = column.published.fabric, column.published.examination
-    letters = "".join(report.profiles) if report else ""
-    is_away = (column.doubt and (column.maps or column.had)) or node in examined.planned.nodes
-    return bool(is_away or "g" in letters or RETURNING in letters or (result and result.not_logged_in))
+    is_silent_with_luns = column.doubt and (column.maps or column.had)
+    if is_silent_with_luns or node in examined.planned.nodes:
+        return True
+    report = column.published.fabric
+    if report and not _LOST_PATH.isdisjoint("".join(report.profiles)):
+        return True
+    result = column.published.examination
+    return bool(result and result.not_logged_in)
 
 
 def _logins(records: _Sessions) -> str:
@@ -79,43 +88,43 @@ def _if_unused(records: _Sessions) -> str:
     may_leave=True,
 )
 def login_without_session(examined: Examined) -> Iterator[Match]:
-    from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
+    yield from _lacking_sessions(examined)
+    yield from _maybe_unused_portals(examined)
+    for place, match in enumerate(without_any_session(examined)):
+        is_shown_by_no_luns = place == 0 and examined.is_empty_audit
+        yield replace(match, is_advice=True, is_repeated=is_shown_by_no_luns)
 
-    def unopened(node: str, pathless: Pathless) -> _Sessions:
-        return _unexplained(node, pathless.lacking, examined)
 
-    def maybe_unused(node: str, pathless: Pathless) -> _Sessions:
+def _lacking_sessions(examined: Examined) -> Iterator[Match]:
+    """Yield the matches of node records whose sessions would give paths."""
+    for records, bare in _alike(examined, lambda node, pathless: _unexplained(node, pathless.lacking, examined)):
+        match = _with_login_steps(bare, records, examined)
+        if examined.is_audit:  # a portal that refuses the login is not just unused
+            yield replace(match, is_advice=not match.evidence.events)
+        else:
+            yield replace(match, is_advice=all(_is_known(node, records, examined) for node in match.nodes))
+
+
+def _maybe_unused_portals(examined: Examined) -> Iterator[Match]:
+    """Yield the matches of node records that may be unused on purpose, as information."""
+
+    def stale_records(node: str, pathless: Pathless) -> _Sessions:
         return () if _has_loss(node, examined) or _all_failed(examined, node, pathless) else pathless.stale
 
-    def with_steps(records: _Sessions, match: Match) -> Match:
-        steps = (
-            step("On NODE,"),
-            verbatim(f"run {_logins(records)}."),
-            step(_IF_IT_FAILS),
-            verbatim(_if_unused(records)),
-        )
-        return logged_reasons.with_refusals(match.with_wording(steps=steps), records, examined)
+    for records, bare in _alike(examined, stale_records):
+        match = _with_login_steps(bare, records, examined)
+        if match.evidence.events:  # the steps against a logged refusal can replace the usual ones
+            match = match.with_wording(steps=(*match.wording.steps, verbatim(_if_unused(records))))
+        match = replace(match, severity="info", key=f"{match.key or match.subject}:info", is_advice=True)
+        yield match.with_wording(title=f"iSCSI portals that may be unused have no session from {listed(match.nodes)}")
 
-    for records, match in _alike(examined, unopened):
-        lack = with_steps(records, match)
-        if examined.is_audit:  # a portal that refuses the login is not just unused
-            yield replace(lack, is_advice=not lack.evidence.events)
-        else:
-            yield replace(lack, is_advice=all(_is_known(node, records, examined) for node in match.nodes))
-    for records, stale in _alike(examined, maybe_unused):
-        match = with_steps(records, stale)
-        title = f"iSCSI portals that may be unused have no session from {listed(match.nodes)}"
-        unused = (
-            match.with_wording(steps=(*match.wording.steps, verbatim(_if_unused(records))))
-            if match.evidence.events
-            else match
-        )
-        yield replace(unused, severity="info", key=f"{match.key or match.subject}:info", is_advice=True).with_wording(
-            title=title
-        )
-    for place, match in enumerate(without_any_session(examined)):
-        is_said_by_no_luns = place == 0 and examined.is_empty_audit
-        yield replace(match, is_advice=True, is_repeated=is_said_by_no_luns)
+
+def _with_login_steps(match: Match, records: _Sessions, examined: Examined) -> Match:
+    """Return a match with the commands that log in, or with the repair of a refusal that the logs show."""
+    from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
+
+    steps = step("On NODE,"), verbatim(f"run {_logins(records)}."), step(_IF_IT_FAILS), verbatim(_if_unused(records))
+    return logged_reasons.with_refusals(match.with_wording(steps=steps), records, examined)
 
 
 def _all_failed(examined: Examined, node: str, pathless: Pathless) -> _Sessions:
@@ -145,16 +154,17 @@ def _unexplained(node: str, records: _Sessions, examined: Examined) -> _Sessions
     column = examined.columns.get(node)
     if not (records and column):
         return records
-    report, result = column.published.fabric, column.published.examination
-    logged_in, lost = set[str](), set[str]()
+    logged_in = set[str]()
+    lost = set[str]()
+    result = column.published.examination
     if result and result.not_logged_in:
         lost.update(portal for luns in result.not_logged_in.lacking for portal, _ in luns.portals)
-    if report:
+    if report := column.published.fabric:
         for place, (_, target, state) in enumerate(report.nexuses):
             name = report.targets[target].name
             if state == UP:  # after a login, the report is newer than the examination
                 logged_in.add(name)
-            if state == GONE or any(path_pattern[place] in ("g", RETURNING) for path_pattern in report.profiles):
+            if state == GONE or any(path_pattern[place] in _LOST_PATH for path_pattern in report.profiles):
                 lost.add(portal_of(name))
     unopened = (record for record in records if f"{record.target}@{record.portal}" not in logged_in)
     return [record for record in unopened if record.portal not in lost]
@@ -162,7 +172,7 @@ def _unexplained(node: str, records: _Sessions, examined: Examined) -> _Sessions
 
 def _is_known(node: str, records: _Sessions, examined: Examined) -> bool:
     """Return whether these portals were decommissioned, or a comparison with other nodes already warns."""
-    report = examined.columns[node].published.fabric if node in examined.columns else None
+    report = examined.fabric_report(node)
     if report and all(record.portal in report.decommissioned for record in records):
         return True
     return any(weakness.part or not weakness.is_usual for weakness in examined.weaknesses if weakness.node == node)
@@ -170,14 +180,17 @@ def _is_known(node: str, records: _Sessions, examined: Examined) -> bool:
 
 def if_not_logged_in(examined: Examined, match: Match) -> Match:
     """Return a lack of paths with a login as its first step, if each of its nodes lacks a session for its LUNs."""
-    found = (examined.results[node].pathless if node in examined.results else None for node in match.nodes)
-    lacking = [pathless.lacking[:MOST] if pathless else () for pathless in found]
+    lacking = []
+    for node in match.nodes:
+        result = examined.results.get(node)
+        lacking.append(result.pathless.lacking[:MOST] if result and result.pathless else ())
     if not lacking or not all(lacking):
         return match
-    others = " Log in to the missing portals of the other nodes too." if lacking[1:] else ""
-    login = verbatim(f"On {listed(match.nodes[:1])}, run {_logins(lacking[0])}.{others}")
-    rest = step("If that does not help, check the array and the network.")
-    return if_login_refused(examined, match.with_wording(action="log in to the missing portals", steps=(login, rest)))
+    login = f"On {listed(match.nodes[:1])}, run {_logins(lacking[0])}."
+    if len(lacking) > 1:
+        login += " Log in to the missing portals of the other nodes too."
+    steps = verbatim(login), step("If that does not help, check the array and the network.")
+    return if_login_refused(examined, match.with_wording(action="log in to the missing portals", steps=steps))
 
 
 def if_login_refused(examined: Examined, match: Match) -> Match:
@@ -223,7 +236,7 @@ def if_without_iscsid(examined: Examined, match: Match) -> Match:
 
 def _has_failed_session(examined: Examined, node: str, ports: set[str]) -> bool:
     """Return whether an iSCSI session of a node is down at one of these ports, or at any if there are none."""
-    report = examined.columns[node].published.fabric if node in examined.columns else None
+    report = examined.fabric_report(node)
     for connection in connections_of(report) if report else ():
         ends = (connection.initiator.name, connection.target.name, portal_of(connection.target.name))
         is_meant = not ports or not ports.isdisjoint(ends)
@@ -233,10 +246,12 @@ def _has_failed_session(examined: Examined, node: str, ports: set[str]) -> bool:
 
 
 def _diskless(examined: Examined, *, is_iscsi: bool) -> Iterator[Match]:
-    def chosen(node: str, found: Pathless) -> _Sessions:
+    """Yield the matches of iSCSI sessions or NVMe controllers that give no disk, unless their node has a loss."""
+
+    def chosen(node: str, pathless: Pathless) -> _Sessions:
         if _has_loss(node, examined):
             return ()
-        return [session for session in found.diskless if (session.transport == ISCSI) == is_iscsi]
+        return [session for session in pathless.diskless if (session.transport == ISCSI) == is_iscsi]
 
     return (match for _, match in _alike(examined, chosen))
 
@@ -283,21 +298,31 @@ def nvme_without_namespace(examined: Examined) -> Iterator[Match]:
     is_advice=True,
 )
 def luns_not_scanned(examined: Examined) -> Iterator[Match]:
-    named, alike = defaultdict[str, set[str]](set), defaultdict[frozenset[str], list[str]](list)
-    for weakness in examined.weaknesses if examined.unscanned else ():
-        named[weakness.node] |= weakness.luns
-    for node in (node for node in in_order(examined.unscanned) if not _has_loss(node, examined)):
-        cells = examined.troubled_cells(node).items()
-        named[node] |= {wwid for wwid, cell in cells if cell.paths_total == 1 or _NAMED_ELSEWHERE & {*cell.flags}}
-        if rest := examined.unscanned[node].luns - named[node]:
-            alike[rest].append(node)
-    if alike:
-        nodes = tuple(in_order(node for of in alike.values() for node in of))
-        luns = tuple(sorted(frozenset[str]().union(*alike)))
-        groups = tuple(Concerned(tuple(of), tuple(sorted(wwids)), "luns-not-scanned") for wwids, of in alike.items())
-        seen = f"fewer paths to {listed(map(examined.label, luns))} on {listed(nodes)}"
-        steps = *rescan.steps(nodes, examined), step(rescan.MAPPING)
-        match = Match(
-            "cluster", "cluster", seen, nodes, luns=luns, cells=groups, key="cluster", wording=Wording(steps=steps)
-        )
-        yield match if nodes[1:] else replace(match, kind="node", subject=nodes[0])
+    groups = _unscanned_without_problem(examined)
+    if not groups:
+        return
+    nodes = in_order(node for group in groups.values() for node in group)
+    luns = tuple(sorted(frozenset[str]().union(*groups)))
+    cells = (Concerned(tuple(groups[wwids]), tuple(sorted(wwids)), "luns-not-scanned") for wwids in groups)
+    seen = f"fewer paths to {listed(map(examined.label, luns))} on {listed(nodes)}"
+    match = replace(on_nodes(nodes, seen, "cluster"), key="cluster", luns=luns, cells=tuple(cells))
+    yield match.with_wording(steps=(*rescan.steps(nodes, examined), step(rescan.MAPPING)))
+
+
+def _unscanned_without_problem(examined: Examined) -> dict[frozenset[str], list[str]]:
+    """Group nodes by the LUNs to which a scan may add paths, except those whose few paths another rule reports."""
+    if not examined.unscanned:
+        return {}
+    reported = defaultdict[str, set[str]](set)
+    for weakness in examined.weaknesses:
+        reported[weakness.node] |= weakness.luns
+    nodes_by_luns = defaultdict[frozenset[str], list[str]](list)
+    for node in in_order(examined.unscanned):
+        if _has_loss(node, examined):
+            continue
+        for wwid, cell in examined.troubled_cells(node).items():
+            if cell.paths_total == 1 or not _NAMED_ELSEWHERE.isdisjoint(cell.flags):
+                reported[node].add(wwid)
+        if luns := examined.unscanned[node].luns - reported[node]:
+            nodes_by_luns[luns].append(node)
+    return nodes_by_luns

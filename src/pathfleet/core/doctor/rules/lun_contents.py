@@ -71,7 +71,7 @@ def two_writers(examined: Examined) -> Iterator[Match]:
     for claims in conflicts(last_contents(examined.columns.values()), examined.columns):
         writers = [claim for claim in claims if not claim.item.is_read_only]
         if len(writers) > 1:
-            yield _of_writers(writers, claims, examined)
+            yield _writers_match(writers, claims, examined)
 
 
 @rule(
@@ -90,18 +90,20 @@ def mounted_beside_writer(examined: Examined) -> Iterator[Match]:
             yield _conflict(claims, readers[-1], examined, "has a writer and a reader on")
 
 
-def _of_writers(writers: Sequence[Claim], claims: Sequence[Claim], examined: Examined) -> Match:
+def _writers_match(writers: Sequence[Claim], claims: Sequence[Claim], examined: Examined) -> Match:
     """Return a match that first rules out a failover, because an idle node logs nothing when it is fenced.
 
     A cluster manager starts the new writer only after it has fenced the oldest. By hand, the newest is the mistake.
     """
-    oldest, newest = writers[0], writers[-1]
+    oldest = writers[0]
+    newest = writers[-1]
     names = {"OLDEST": oldest.node, "NEWEST": newest.node}
     keyed_luns = examined.answers(KEY_CHECKSUM).keys() & set(oldest.item.luns)
     if keyed_luns:
         names["DEV"] = examined.map_name(newest.node, min(keyed_luns))
         leaving = max(writers, key=lambda claim: claim.is_stopped)
-        first_step, action = _READ_KEYS, "read the reservation keys to find a fenced node"
+        first_step = _READ_KEYS
+        action = "read the reservation keys to find a fenced node"
     else:  # fence_scsi needs no key in multipath.conf
         leaving = max(reversed(writers), key=lambda claim: _dispensability(claim, examined))
         first_step = _IF_FENCED
@@ -168,6 +170,7 @@ def _use_in_words(claim: Claim) -> str:
 
 
 def pool_names(item: LunObject) -> dict[str, str]:
+    """Return the values of POOL and GROUP for the remedy of a ZFS pool or a thin pool."""
     if item.kind == ZFS_POOL:
         return {"POOL": item.name}
     if item.kind != THIN_POOL:
@@ -177,6 +180,7 @@ def pool_names(item: LunObject) -> dict[str, str]:
 
 
 def _steps_to_leave(item: LunObject) -> Iterator[Step]:
+    """Yield the steps with which NODE stops using a pool or a file system."""
     if item.kind in (THIN_POOL, ZFS_POOL):
         yield step(_DEACTIVATE_POOL if item.kind == THIN_POOL else _EXPORT_POOL)
         return
@@ -201,15 +205,16 @@ def stale_device(examined: Examined) -> Iterator[Match]:
     stale_by_node = defaultdict[str, list[Stale]](list)
     for stale in leftovers(current_contents(examined.columns.values())).stale:
         stale_by_node[stale.device.node].append(stale)
-    for node, of_node in stale_by_node.items():
-        items = [stale.device.item for stale in of_node]
-        is_certain = all(stale.rival.item.is_open and not stale.device.item.is_open for stale in of_node)
+    for node, stale_devices in stale_by_node.items():
+        items = [stale.device.item for stale in stale_devices]
+        # the device that is open is the current one
+        is_certain = all(stale.rival.item.is_open and not stale.device.item.is_open for stale in stale_devices)
         volumes = listed(volume_of_dm(item.name) for item in items)
         devices = "a stale device" if len(items) == 1 else "stale devices"
         yield Match(
             "node",
             node,
-            "; ".join(map(_contradiction, of_node[:_MOST_IN_COMMAND])),
+            "; ".join(map(_contradiction, stale_devices[:_MOST_IN_COMMAND])),
             (node,),
             luns=tuple(sorted({wwid for item in items for wwid in item.luns})),
             wording=Wording(
@@ -220,6 +225,7 @@ def stale_device(examined: Examined) -> Iterator[Match]:
 
 
 def _contradiction(stale: Stale) -> str:
+    """Return what shows that a device is stale: another node has its name or its place for another volume."""
     item, rival = stale.device.item, stale.rival
     volume = volume_of_dm(item.name)
     where = f"on {rival.node}"
@@ -231,6 +237,7 @@ def _contradiction(stale: Stale) -> str:
 
 
 def _steps_to_remove(items: Sequence[LunObject], *, is_certain: bool) -> Iterator[Step]:
+    """Yield the steps that remove stale devices. Unless it is certain which ones are, a check comes first."""
     if not is_certain:
         yield step("A device is current if its UUID begins as in `lvs -o +lv_uuid`. Stop the user of one that is not.")
     names = [item.name for item in items if is_plain(item.name)][:_MOST_IN_COMMAND]

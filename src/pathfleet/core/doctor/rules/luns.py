@@ -36,15 +36,16 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
         maps = Maps(facts, examined.configuration.wwids)
         if examined.configuration.wwids:  # the node is about to have the cluster's policy
             maps.policy = "strict" if is_strict(examined.configuration, examined.overrides) else None
-        for map_ in (map_ for map_ in facts.maps or () if maps.is_unlisted(map_.wwid)):
-            if maps.allowed(map_.wwid).returns is False and not examined.is_on_demand(node, map_.wwid):
-                mounts = (each for each in (facts.boot.mounts if facts.boot else ()) if map_.wwid in each.luns)
-                effects = "".join(
-                    f"; {shortened(each.place)} is then {'not mounted' if each.needs_map else 'mounted from one path'}"
-                    for each in mounts
-                )
-                seen = f"map {shortened(map_.name)!r} on {shortened(node, 100)}{effects}"
-                yield Match("lun", map_.wwid, seen, (node,))
+        for map_ in facts.maps or ():
+            is_gone_after_restart = maps.is_unlisted(map_.wwid) and maps.allowed(map_.wwid).returns is False
+            if not is_gone_after_restart or examined.is_on_demand(node, map_.wwid):
+                continue
+            seen = f"map {shortened(map_.name)!r} on {shortened(node, 100)}"
+            for mount in facts.boot.mounts if facts.boot else ():
+                if map_.wwid in mount.luns:
+                    effect = "not mounted" if mount.needs_map else "mounted from one path"
+                    seen += f"; {shortened(mount.place)} is then {effect}"
+            yield Match("lun", map_.wwid, seen, (node,))
 
 
 @rule(
@@ -59,10 +60,12 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
     is_advice=True,
 )
 def lun_not_configured(examined: Examined) -> Iterator[Match]:
-    allowed = examined.configuration.wwids if is_strict(examined.configuration, examined.overrides) else {}
-    known = {*allowed, *examined.provided, *(each.subject for each in files.storage_lun_not_configured.find(examined))}
-    maps = examined.maps({*examined.luns} - known if allowed else ())
-    return per_lun((map_ for map_ in maps if not examined.is_on_demand(map_.node, map_.wwid)), "has a map")
+    allowlist = examined.configuration.wwids
+    if not allowlist or not is_strict(examined.configuration, examined.overrides):
+        return
+    with_own_problem = (match.subject for match in files.storage_lun_not_configured.find(examined))
+    maps = examined.maps(set(examined.luns).difference(allowlist, examined.provided, with_own_problem))
+    yield from per_lun((map_ for map_ in maps if not examined.is_on_demand(map_.node, map_.wwid)), "has a map")
 
 
 @rule(
@@ -92,9 +95,11 @@ def plugin_lun_configured(examined: Examined) -> Iterator[Match]:
     needs=("cluster",),
 )
 def lun_names_unknown_node(examined: Examined) -> Iterator[Match]:
-    for wwid, expected in examined.expectations.items() if examined.columns and not examined.is_store_unread else ():
-        if strangers := sorted(expected.named.difference(examined.columns)):
-            yield Match("lun", wwid, f"unknown nodes: {listed(strangers)}", is_advice=True)
+    if not examined.knows_all_nodes:
+        return
+    for wwid, expected in examined.expectations.items():
+        if unknown := sorted(expected.named.difference(examined.columns)):
+            yield Match("lun", wwid, f"unknown nodes: {listed(unknown)}", is_advice=True)
 
 
 @rule(

@@ -40,19 +40,20 @@ _ALLOW: Final = "If the allowlist lacks the LUN, run `pathfleet config lun add W
 def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Disk]]:
     """Return the WWID and disk of each device that is or should be a path of a map. Includes partitions."""
     disks = facts.disks or ()
-    how_often = Counter(disk.wwid for disk in disks)
-    luns = {*examined.configuration.wwids, *(map_.wwid for map_ in facts.maps or ())}
+    disk_counts = Counter(disk.wwid for disk in disks)
+    needing_map = {*examined.configuration.wwids, *(map_.wwid for map_ in facts.maps or ())}
     # a LUN that was used through one of its disks does not get better when the others disappear
     column = examined.columns.get(facts.node)
-    last = examined.earlier or (column.published.examination if column else None)
-    luns.update(last.bypassed if last else ())
-    luns -= {wwid for each in facts.subsystems for wwid in each.namespaces}  # their disk has all paths
-    found: dict[str, tuple[str, Disk]] = {}
+    if last := examined.earlier or (column.published.examination if column else None):
+        needing_map.update(last.bypassed)
+    for subsystem in facts.subsystems:
+        needing_map.difference_update(subsystem.namespaces)  # the disk of a namespace has all paths
+    components: dict[str, tuple[str, Disk]] = {}
     for disk in disks:
         wwid = disk.map or disk.wwid
-        if wwid and (disk.map or how_often[disk.wwid] > 1 or wwid in luns):
-            found |= dict.fromkeys((disk.device, *disk.partitions), (wwid, disk))
-    return found
+        if wwid and (disk.map or disk_counts[wwid] > 1 or wwid in needing_map):
+            components |= dict.fromkeys((disk.device, *disk.partitions), (wwid, disk))
+    return components
 
 
 @rule(
@@ -73,36 +74,53 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
 )
 def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        of_lvm = {device.device: device for device in facts.lvm.devices if device.pv} if facts.lvm else {}
+        physical_volumes = {device.device: device for device in _lvm_devices(facts) if device.pv}
         for device, (wwid, disk) in _components(examined, facts).items():
-            found = of_lvm.get(device)
-            volumes = [
-                holder.name or holder.device
-                for holder in (disk.holders if device == disk.device else ())
-                if (holder.uuid or "").startswith("LVM-")
-            ]
-            if volumes or (found and not found.duplicate):
-                # LVM ignores a path whose WWID multipath knows, even if volumes are active on it
-                volume = volumes[0] if volumes else ""
-                group = (found.group if found else None) or volume_of_dm(volume).rpartition("/")[0]
-                seen = f"LVM uses the path {shortened(device, 40)} on {shortened(node, 100)}"
-                seen += f" for group {shortened(group, 128)!r}" if group else ""
-                seen += f"; active volumes: {listed(volumes)}" if volumes else ""
-                if any(
-                    wwid in retired.wwids_in(file.text) for file in facts.files if file.name.endswith(retired.FILE)
-                ):
-                    seen += "; the LUN is retired there, so unmap it on the array instead of adding its map"
-                match = Match("lun", wwid, seen, (node,), {"GROUP": group, "DEV": device, "VOLUME": volume})
-                yield _error_beside_map(match, facts)
+            holders = disk.holders if device == disk.device else ()  # a disk also has those of its partitions
+            volumes = [holder.label for holder in holders if holder.is_volume]
+            # LVM ignores a path whose WWID multipath knows, even if volumes are active on it
+            listed_pv = physical_volumes.get(device)
+            if volumes or (listed_pv and not listed_pv.duplicate):
+                match = _lvm_path_match(node, wwid, device, listed_pv.group if listed_pv else None, volumes)
+                yield _error_beside_map(_if_retired(match, facts), facts)
+
+
+def _lvm_devices(facts: NodeFacts) -> tuple[LvmDevice, ...]:
+    return facts.lvm.devices if facts.lvm else ()
+
+
+def _lvm_path_match(node: str, wwid: str, device: str, group: str | None, volumes: list[str]) -> Match:
+    """Return the match of a path that LVM uses. If LVM lists no `group` on it, an active volume has that name."""
+    volume = volumes[0] if volumes else ""
+    group = group or volume_of_dm(volume).rpartition("/")[0]
+    seen = f"LVM uses the path {shortened(device, 40)} on {shortened(node, 100)}"
+    if group:
+        seen += f" for group {shortened(group, 128)!r}"
+    if volumes:
+        seen += f"; active volumes: {listed(volumes)}"
+    return Match("lun", wwid, seen, (node,), {"GROUP": group, "DEV": device, "VOLUME": volume})
+
+
+def _if_retired(match: Match, facts: NodeFacts) -> Match:
+    """Return a match with a warning against its remedy if the node has retired its LUN."""
+    texts = (file.text for file in facts.files if file.name.endswith(retired.FILE))
+    if not any(match.subject in retired.wwids_in(text) for text in texts):
+        return match
+    warning = "the LUN is retired there, so unmap it on the array instead of adding its map"
+    return replace(match, seen=f"{match.seen}; {warning}")
+
+
+def _may_have_map(facts: NodeFacts, wwid: str) -> bool:
+    return facts.maps is None or any(map_.wwid == wwid for map_ in facts.maps)
 
 
 def _error_beside_map(match: Match, facts: NodeFacts) -> Match:
     """Return the use of a path as an error if programs may also write to its LUN through a map."""
-    may_have_map = facts.maps is None or any(map_.wwid == match.subject for map_ in facts.maps)
-    return replace(match, severity="error") if may_have_map else match
+    return replace(match, severity="error") if _may_have_map(facts, match.subject) else match
 
 
 def _for_pool(examined: Examined, match: Match) -> Match:
+    """Return a match with the remedy for ZFS if a pool uses the path."""
     if "POOL" not in match.names:
         return match
     remedy = step(
@@ -143,26 +161,34 @@ def _move_to_map(create_map: str) -> str:
 def component_device_in_use(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         for device, (wwid, disk) in _components(examined, facts).items():
-            others = [
-                holder.name or holder.device
-                for holder in disk.holders
-                if not (holder.uuid or "").startswith(("mpath-", "LVM-"))
-            ]
-            uses = [*(f"mounted at {mount}" for mount in disk.mounts), *(f"used by {other}" for other in others)]
-            if uses and device == disk.device:
-                seen = f"{shortened(device, 40)} on {shortened(node, 100)}: {listed(uses)}{_without_map(facts, wwid)}"
-                pool = next(({"POOL": holder.device} for holder in disk.holders if holder.uuid == ZFS), {})
-                yield _error_beside_map(Match("lun", wwid, seen, (node,), {"DEV": device, **pool}), facts)
+            uses = _uses_without_lvm(disk)
+            if not uses or device != disk.device:  # a disk also has the uses of its partitions
+                continue
+            seen = f"{shortened(device, 40)} on {shortened(node, 100)}: {listed(uses)}{_without_map(facts, wwid)}"
+            names = {"DEV": device}
+            if pools := [holder.device for holder in disk.holders if holder.uuid == ZFS]:
+                names["POOL"] = pools[0]
+            yield _error_beside_map(Match("lun", wwid, seen, (node,), names), facts)
+
+
+def _uses_without_lvm(disk: Disk) -> list[str]:
+    """Return the mounts and holders of a disk in words, except its map. Volumes of LVM have a rule of their own."""
+    holders = (holder for holder in disk.holders if not (holder.uuid or "").startswith(("mpath-", "LVM-")))
+    return [*(f"mounted at {mount}" for mount in disk.mounts), *(f"used by {holder.label}" for holder in holders)]
 
 
 def _without_map(facts: NodeFacts, wwid: str) -> str:
     """Return the end of a sentence with the line that keeps a LUN from having a map. Empty if it has one."""
-    if facts.maps is None or any(map_.wwid == wwid for map_ in facts.maps):
+    if _may_have_map(facts, wwid):
         return ""
     # an acceptance ends with other words, so this must not name further lines
     places = path_choice.places_in((file.name, file.text) for file in facts.files)
     by_wwid = Choice({entry: place for entry, place in places.items() if entry.keyword == "wwid"})
-    lines = [one.entry for one in by_wwid.obstacles([Candidate(wwid=wwid)])[0] if one.is_sure and one.entry]
+    lines = [
+        obstacle.entry
+        for obstacle in by_wwid.obstacles([Candidate(wwid=wwid)])[0]
+        if obstacle.is_sure and obstacle.entry
+    ]
     disks = count(sum(disk.wwid == wwid for disk in facts.disks or ()), "disk")
     return f"; the LUN has {disks} and no map" + (f" because of {lines[0]}" if lines else "")
 
@@ -196,22 +222,29 @@ def lvm_filter_missing(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         if facts.lvm is None:
             continue
-        components = _components(examined, facts)
-        rejects = facts.lvm.devices_file or any(pattern.startswith("r") for pattern in facts.lvm.filters)
-        # a LUN that is not meant to have a map matters only with a physical volume
-        meant = {*examined.configuration.wwids, *(facts.wwids or ()), *(map_.wwid for map_ in facts.maps or ())}
-        paths = [device for device in facts.lvm.devices if device.device in components]
-        scanned = sorted(path.device for path in paths if path.pv or components[path.device][0] in meant)
-        if scanned:
-            luns = sorted({components[device][0] for device in scanned})
-            why = "; it has a devices file" if facts.lvm.devices_file else ""
-            match = on_node(node, f"LVM scans {listed(scanned)}, paths of {listed(luns)}{why}")
-            example = min((path.device for path in paths if path.pv), default=scanned[0])
-            wwid, disk = components[example]
-            is_partition = example != disk.device
-            yield match if is_partition else replace(match, names={"DEV": disk.device, "WWID": wwid})
-        elif facts.maps and facts.lvm.component_detection is False and not rejects:
+        has_filter = facts.lvm.devices_file or any(pattern.startswith("r") for pattern in facts.lvm.filters)
+        if match := _scanned_paths_match(node, facts, examined):
+            yield match
+        elif facts.maps and facts.lvm.component_detection is False and not has_filter:
             yield on_node(node, "multipath_component_detection is off and no filter is set")
+
+
+def _scanned_paths_match(node: str, facts: NodeFacts, examined: Examined) -> Match | None:
+    """Return the match of a node whose LVM scans paths. Its remedy names one, if possible with a physical volume."""
+    components = _components(examined, facts)
+    paths = [device for device in _lvm_devices(facts) if device.device in components]
+    # a LUN that is not meant to have a map matters only with a physical volume
+    needing_map = {*examined.configuration.wwids, *(facts.wwids or ()), *(map_.wwid for map_ in facts.maps or ())}
+    scanned = sorted(path.device for path in paths if path.pv or components[path.device][0] in needing_map)
+    if not scanned:
+        return None
+    seen = f"LVM scans {listed(scanned)}, paths of {listed(sorted({components[device][0] for device in scanned}))}"
+    if facts.lvm and facts.lvm.devices_file:
+        seen += "; it has a devices file"
+    example = min((path.device for path in paths if path.pv), default=scanned[0])
+    wwid, disk = components[example]
+    is_partition = example != disk.device
+    return Match("node", node, seen, (node,), {} if is_partition else {"DEV": disk.device, "WWID": wwid})
 
 
 @rule(
@@ -231,21 +264,17 @@ def lvm_device_unlisted(examined: Examined) -> Iterator[Match]:
         wwid = storagecfg.lun_below(storages, storage.base)
         if storage.kind != "lvm" or storage.disabled or wwid is None:
             continue
-        nodes = [
-            node
-            for node, facts in examined.facts.items()
-            if node in (storage.nodes or [node]) and _is_unlisted(facts, wwid, storage.vgname)
-        ]
-        if nodes:
+        enabled_on = (node for node in examined.facts if not storage.nodes or node in storage.nodes)
+        if nodes := [node for node in enabled_on if _is_unlisted(examined.facts[node], wwid, storage.vgname)]:
             yield Match("lun", wwid, f"LVM does not see the group of {storage.id} on {listed(nodes)}", tuple(nodes))
 
 
 def _is_unlisted(facts: NodeFacts, wwid: str, group: str | None) -> bool:
+    """Return whether a node has the map of a LUN, while its LVM has a devices file and does not see the group."""
     if facts.lvm is None or not facts.lvm.devices_file:
         return False
-    return any(map_.wwid == wwid for map_ in facts.maps or ()) and all(
-        each.group != group for each in facts.lvm.devices
-    )
+    has_map = any(map_.wwid == wwid for map_ in facts.maps or ())
+    return has_map and all(device.group != group for device in facts.lvm.devices)
 
 
 @rule(
@@ -262,16 +291,16 @@ def _is_unlisted(facts: NodeFacts, wwid: str, group: str | None) -> bool:
 )
 def duplicate_pv(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        devices: dict[str, list[LvmDevice]] = {}
-        for device in facts.lvm.devices if facts.lvm else ():
+        devices_by_pv: dict[str, list[LvmDevice]] = {}
+        for device in _lvm_devices(facts):
             if device.pv:
-                devices.setdefault(device.pv, []).append(device)
-        for copies in devices.values():
+                devices_by_pv.setdefault(device.pv, []).append(device)
+        for copies in devices_by_pv.values():
             if len(copies) > 1 or copies[0].duplicate:
                 group = copies[0].group
-                of = f" of group {shortened(group, 128)!r}" if group else ""
+                of_group = f" of group {shortened(group, 128)!r}" if group else ""
                 names = sorted(copy.device for copy in copies)
-                match = on_node(node, f"a physical volume{of} is on {listed(names)}")
+                match = on_node(node, f"a physical volume{of_group} is on {listed(names)}")
                 wwid = _only_lun(names, examined, facts)
                 yield replace(match, names={"WWID": wwid}) if wwid else match
 
@@ -279,7 +308,8 @@ def duplicate_pv(examined: Examined) -> Iterator[Match]:
 def _only_lun(devices: list[str], examined: Examined, facts: NodeFacts) -> str | None:
     """Return the WWID if all these devices are paths or the map of one LUN."""
     wwids = {device: wwid for device, (wwid, _) in _components(examined, facts).items()}
-    wwids |= {name: map_.wwid for map_ in facts.maps or () for name in (map_.name, map_.device) if name}
+    for map_ in facts.maps or ():
+        wwids |= dict.fromkeys(filter(None, (map_.name, map_.device)), map_.wwid)
     luns = {wwids.get(device.rpartition("/")[2]) for device in devices}
     return luns.pop() if len(luns) == 1 else None
 
@@ -299,23 +329,25 @@ def _only_lun(devices: list[str], examined: Examined, facts: NodeFacts) -> str |
     needs=("lvm",),
 )
 def lvm_autoactivation(examined: Examined) -> Iterator[Match]:
-    shared = {
-        storage.vgname: storage.id
-        for storage in examined.storages.storages.values()
-        if storage.kind == "lvm" and storage.vgname and (storage.base or storage.properties.get("shared") == "1")
-    }
-    found: dict[str, dict[str, tuple[str, ...]]] = {}
+    storage_by_group = {}
+    for storage in examined.storages.storages.values():
+        is_shared = storage.base or storage.properties.get("shared") == "1"
+        if storage.kind == "lvm" and storage.vgname and is_shared:
+            storage_by_group[storage.vgname] = storage.id
+    activated: dict[str, dict[str, tuple[str, ...]]] = {}
     for node, facts in examined.facts.items():
         for group in facts.lvm.groups if facts.lvm else ():
-            if group.name in shared and group.autoactivation is not False and group.volumes:
-                found.setdefault(group.name, {})[node] = group.volumes
-    for name, volumes in found.items():
-        each = next(iter(volumes.values()))
-        seen = f"group {shortened(name, 128)!r}: {listed(each)} on {listed(typed_names.in_order(volumes))}"
-        yield Match("storage", shared[name], seen, tuple(typed_names.in_order(volumes)), {"GROUP": name})
+            if group.name in storage_by_group and group.autoactivation is not False and group.volumes:
+                activated.setdefault(group.name, {})[node] = group.volumes
+    for name, volumes_by_node in activated.items():
+        nodes = tuple(typed_names.in_order(volumes_by_node))
+        volumes = next(iter(volumes_by_node.values()))
+        seen = f"group {shortened(name, 128)!r}: {listed(volumes)} on {listed(nodes)}"
+        yield Match("storage", storage_by_group[name], seen, nodes, {"GROUP": name})
 
 
 def _for_volume(_: Examined, match: Match) -> Match:
+    """Return a match with a filter for only the volume if the disk of the guest is one, and no whole LUN."""
     if match.kind == "lun":
         return match
     remedy = _HIDE_FROM_LVM.format('`"r|^/dev/mapper/VOLUME(p[0-9]+)?$|"`', "VOLUME")

@@ -36,12 +36,13 @@ _ALIASES = "Give each LUN the same `alias` on all nodes, or open LUNs only by WW
     without_agent=_ALIASES,
 )
 def friendly_names(examined: Examined) -> Iterator[Match]:
-    reported = {match.subject for match in alias_differs.find(examined)}
-    reported.update(filter(examined.demand.is_of_plugin, examined.demand.plugin_luns))  # an alias needs an entry
+    """Yield the LUNs with such a name, unless `alias-differs` or `alias-conflict` has them."""
+    left_out = {match.subject for match in alias_differs.find(examined)}
+    left_out.update(filter(examined.demand.is_of_plugin, examined.demand.plugin_luns))  # an alias needs an entry
     for _, maps in _shared_names(examined):
         if any(_is_opened_by_name(map_, examined) or _may_be_opened_by_name(map_, examined) for map_ in maps):
-            reported.update(map_.wwid for map_ in maps)
-    return (match for match in _named_by_nodes(examined) if match.subject not in reported)
+            left_out.update(map_.wwid for map_ in maps)
+    return (match for match in _named_by_nodes(examined) if match.subject not in left_out)
 
 
 def _is_opened_by_name(map_: NodeMap, examined: Examined) -> bool:
@@ -64,11 +65,13 @@ def _users_on(node: str, examined: Examined) -> Users:
 
 
 def _named_by_nodes(examined: Examined) -> Iterator[Match]:
-    given = {properties.get("alias") for properties in examined.configuration.wwids.values()}
+    """Yield the shared LUNs with a name such as mpatha that is no configured alias."""
+    configured = {properties.get("alias") for properties in examined.configuration.wwids.values()}
     friendly = (wwid for wwid, name in examined.aliases().items() if FRIENDLY.fullmatch(name))
     for wwid, maps in by_lun(examined.disputed_maps(also=friendly)).items():
-        named = [m for m in maps if m.name and FRIENDLY.fullmatch(m.name) and m.name not in given]
-        if named and (maps[1:] or not examined.nodes[1:]):  # no other node opens a boot LUN
+        if len(maps) == 1 and len(examined.nodes) > 1:
+            continue  # no other node opens a boot LUN
+        if named := [map_ for map_ in maps if FRIENDLY.fullmatch(map_.name or "") and map_.name not in configured]:
             yield of_lun(wwid, named, _names(named))
 
 
@@ -144,16 +147,17 @@ def _outside_nodes(examined: Examined, wwid: str, maps: list[NodeMap]) -> str:
     configured = examined.configuration
     if not (examined.proxmox_configures and wwid in configured.aliases):
         return ""
-    left = [each.node for each in maps if wwid not in on_node(configured, each.node).wwids]
-    if not left:
+    left_out = [map_.node for map_ in maps if wwid not in on_node(configured, map_.node).wwids]
+    if not left_out:
         return ""
     return (
-        f"; the alias applies only on the LUN's `nodes`, so add {listed(left)} to them with"
+        f"; the alias applies only on the LUN's `nodes`, so add {listed(left_out)} to them with"
         " `pathfleet config lun set`, or remove the LUN there with `pathfleet storage retire --node`"
     )
 
 
 def _names(maps: list[NodeMap]) -> str:
+    """Return each name of these maps with its nodes."""
     names: dict[str, list[str]] = {}
     for map_ in maps:
         names.setdefault(map_.name or "?", []).append(map_.node)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import REBOOT, TOGETHER, Examined, Match, Wording, on_node, rule
+from pathfleet.core.doctor.findings import REBOOT, TOGETHER, Examined, Match, on_cluster, on_node, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.failover import ARP_SETTINGS, StorageNetwork
 from pathfleet.core.report.fabric import DOWN, UP
@@ -30,14 +30,13 @@ from pathfleet.core.text.words import shortened
 )
 def route_leaves_elsewhere(examined: Examined) -> Iterator[Match]:
     for node in in_order(examined.columns):
-        report = examined.columns[node].published.fabric
-        seen = [
-            shortened(f"{port.name} reaches {listed(each.portals)} through {each.interface}", 200)
-            for port in (report.initiators if report else ())
-            for each in port.detours or ()
-        ]
-        if seen:
-            yield on_node(node, "; ".join(seen))
+        report = examined.fabric_report(node)
+        clauses = []
+        for port in report.initiators if report else ():
+            detours = port.detours or ()
+            clauses += (f"{port.name} reaches {listed(route.portals)} through {route.interface}" for route in detours)
+        if clauses:
+            yield on_node(node, "; ".join(map(shortened, clauses)))
 
 
 @rule(
@@ -88,31 +87,32 @@ def _arp_remedy(interfaces: Iterable[str]) -> str:
 )
 def interfaces_share_subnet(examined: Examined) -> Iterator[Match]:
     for node, result in examined.results.items():
-        unsafe = [each for each in result.networks if any(interface.arp for interface in each.interfaces)]
-        if unsafe and (unsafe := [each for each in unsafe if each.name not in _with_detours(examined, node)]):
-            names = [interface.name for each in unsafe for interface in each.interfaces if interface.arp is not None]
-            found = on_node(node, "; ".join(map(_arp_evidence, unsafe)))
-            yield (
-                found.with_wording(steps=(step("On NODE,"), verbatim(_arp_remedy(names))))
-                if all(map(is_plain, names))
-                else found
-            )
+        unsafe = (network for network in result.networks if any(interface.arp for interface in network.interfaces))
+        networks = [network for network in unsafe if network.name not in _with_detours(examined, node)]
+        if not networks:
+            continue
+        match = on_node(node, "; ".join(map(_arp_evidence, networks)))
+        names = [nic.name for network in networks for nic in network.interfaces if nic.arp is not None]
+        if all(map(is_plain, names)):
+            match = match.with_wording(steps=(step("On NODE,"), verbatim(_arp_remedy(names))))
+        yield match
 
 
 def _with_detours(examined: Examined, node: str) -> set[str | None]:
     """Return the networks that `route-leaves-elsewhere` covers. Its remedy has the sysctls too."""
-    report = examined.columns[node].published.fabric if node in examined.columns else None
+    report = examined.fabric_report(node)
     return {port.fabric for port in (report.initiators if report else ()) if port.detours}
 
 
 def _arp_evidence(network: StorageNetwork) -> str:
-    sharing = [each for each in network.interfaces if each.arp is not None]
+    """Return the interfaces that share a network, and their unsafe ARP settings."""
+    sharing = [interface for interface in network.interfaces if interface.arp is not None]
     values = defaultdict[str, list[str]](list)
-    for each in sharing:
-        for name, value in sorted((each.arp or {}).items()):
-            values[f"{name} is {value}"].append(each.name)
-    told = " and ".join(f"{text} on {listed(names)}" for text, names in values.items())
-    return f"{listed(each.name for each in sharing)} are in {network.name}, and {told}"
+    for interface in sharing:
+        for name, value in sorted((interface.arp or {}).items()):
+            values[f"{name} is {value}"].append(interface.name)
+    settings = " and ".join(f"{text} on {listed(names)}" for text, names in values.items())
+    return f"{listed(interface.name for interface in sharing)} are in {network.name}, and {settings}"
 
 
 def _mtu_remedy(where: str, mtu: str, size: str) -> str:
@@ -134,27 +134,22 @@ def _mtu_remedy(where: str, mtu: str, size: str) -> str:
     needs=("cluster",),
 )
 def mtu_differs(examined: Examined) -> Iterator[Match]:
-    networks = defaultdict[str, dict[int, list[tuple[str, str]]]](dict)
+    by_network = defaultdict[str, dict[int, list[tuple[str, str]]]](dict)
     for node, result in examined.results.items():
         for network in result.networks:
-            for each in network.interfaces:
-                if each.mtu:
-                    networks[network.name].setdefault(each.mtu, []).append((node, each.name))
-    for name, mtus in sorted(each for each in networks.items() if len(each[1]) > 1):
-        usual = max(mtus, key=lambda mtu: (len(mtus[mtu]), -mtu))  # a smaller one loses no packet
-        odd = sorted(place for mtu, of in mtus.items() if mtu != usual for place in of)
-        seen = "; ".join(f"{mtu} on {listed(in_order(map('/'.join, mtus[mtu])))}" for mtu in sorted(mtus))
-        steps = (
-            f"`ip link set dev {each if is_plain(each) else 'INTERFACE'} mtu {usual}` on {of}" for of, each in odd
-        )
-        headers = 48 if ":" in name else 28
-        yield Match(
-            "cluster",
-            "cluster",
-            f"{name}: {seen}",
-            tuple(in_order({node for node, _ in odd})),
-            key=name,
-            wording=Wording(
-                remedy=_mtu_remedy(listed(steps), str(usual), str(usual - headers)), title=f"The MTU differs in {name}"
-            ),
-        )
+            for interface in network.interfaces:
+                if interface.mtu:
+                    by_network[network.name].setdefault(interface.mtu, []).append((node, interface.name))
+    return (_mtu_match(name, by_mtu) for name, by_mtu in sorted(by_network.items()) if len(by_mtu) > 1)
+
+
+def _mtu_match(network: str, by_mtu: dict[int, list[tuple[str, str]]]) -> Match:
+    """Return the match that sets the most common MTU in a network. `by_mtu` has pairs of node and interface."""
+    usual = max(by_mtu, key=lambda mtu: (len(by_mtu[mtu]), -mtu))  # a smaller one loses no packet
+    odd = sorted(place for mtu, places in by_mtu.items() if mtu != usual for place in places)
+    seen = "; ".join(f"{mtu} on {listed(in_order(map('/'.join, by_mtu[mtu])))}" for mtu in sorted(by_mtu))
+    steps = (f"`ip link set dev {nic if is_plain(nic) else 'INTERFACE'} mtu {usual}` on {node}" for node, nic in odd)
+    ping_header_bytes = 48 if ":" in network else 28  # IPv6 or IPv4, and ICMP
+    remedy = _mtu_remedy(listed(steps), str(usual), str(usual - ping_header_bytes))
+    match = replace(on_cluster(f"{network}: {seen}", {node for node, _ in odd}), key=network)
+    return match.with_wording(title=f"The MTU differs in {network}", remedy=remedy)

@@ -2,13 +2,24 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 
 from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, render
 from pathfleet.core.config.releases import release, releases
-from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, MatchEvidence, on_node, rule
+from pathfleet.core.doctor.findings import (
+    AGENT,
+    REBOOT,
+    TOGETHER,
+    Examined,
+    Match,
+    MatchEvidence,
+    on_cluster,
+    on_node,
+    rule,
+)
 from pathfleet.core.doctor.problems.outputs import OUTDATED, listed
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
@@ -45,27 +56,25 @@ _BEFORE_UPGRADE = "If I/O is queued or stalled, first restore it, because an upg
     is_advice=True,
 )
 def version_spread(examined: Examined) -> Iterator[Match]:
-    minors: dict[tuple[int, ...], dict[str, str]] = {}
+    """Yield a match if the releases differ in their first two numbers."""
     versions = dict(_versions(examined))
-    for version in set(versions.values()):
-        _, newest = releases([version])
-        if newest is not None:
-            nodes = [node for node in versions if versions[node] == version]
-            minors.setdefault(newest[:2], {}).update(dict.fromkeys(nodes, version))
-    if len(minors) > 1:
-        seen = "; ".join(
-            f"{listed(sorted(set(of.values())))} on {listed(sorted(of))}" for _, of in sorted(minors.items())
-        )
-        yield Match(
-            "cluster", "cluster", seen, tuple(typed_names.in_order(node for of in minors.values() for node in of))
-        )
+    newest = {version: releases([version])[1] for version in set(versions.values())}
+    nodes_by_minor = defaultdict[tuple[int, ...], list[str]](list)
+    for node in sorted(versions):
+        if (numbers := newest[versions[node]]) is not None:
+            nodes_by_minor[numbers[:2]].append(node)
+    if len(nodes_by_minor) > 1:
+        groups = [nodes_by_minor[minor] for minor in sorted(nodes_by_minor)]
+        clauses = (f"{listed(sorted({versions[node] for node in nodes}))} on {listed(nodes)}" for nodes in groups)
+        yield on_cluster("; ".join(clauses), (node for nodes in groups for node in nodes))
 
 
 def _versions(examined: Examined) -> Iterator[tuple[str, str]]:
+    """Yield each node with its release of multipath-tools, by its facts or else by its report."""
     for node in examined.nodes:
-        facts, column = examined.facts.get(node), examined.columns.get(node)
-        info = column.published.info if column else None
-        version = (facts.version if facts else None) or (info.versions.multipath_tools if info else None)
+        version = examined.facts[node].version if node in examined.facts else None
+        if not version and node in examined.columns and (info := examined.columns[node].published.info):
+            version = info.versions.multipath_tools
         if version:
             yield node, shortened(version, 60)
 
@@ -160,9 +169,10 @@ def node_warning(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         # its other warnings have rules of their own
         warnings = [*proxmox_warnings(column)]
-        lacks_details = column.published.cut and not column.published.is_cut_lossless
-        if found := [CUT, *warnings] if lacks_details else warnings:
-            yield replace(on_node(node, "; ".join(found)), severity=None if warnings else "info")
+        if column.published.cut and not column.published.is_cut_lossless:
+            yield replace(on_node(node, "; ".join((CUT, *warnings))), severity=None if warnings else "info")
+        elif warnings:
+            yield on_node(node, "; ".join(warnings))
 
 
 @rule(
@@ -176,7 +186,7 @@ def node_warning(examined: Examined) -> Iterator[Match]:
 )
 def cluster_warning(examined: Examined) -> Iterator[Match]:
     if examined.warnings:
-        yield Match("cluster", "cluster", "; ".join(examined.warnings))
+        yield on_cluster("; ".join(examined.warnings))
 
 
 @rule(
@@ -218,14 +228,17 @@ def node_forgotten(examined: Examined) -> Iterator[Match]:
     accepted="unwatched",
 )
 def clock_skew(examined: Examined) -> Iterator[Match]:
-    for node in (node for node in examined.nodes if node not in examined.captured):
-        facts, column = examined.facts.get(node), examined.columns.get(node)
-        if column and column.is_misjudged:
+    for node in examined.nodes:
+        column = examined.columns.get(node)
+        if node in examined.captured or (column and column.is_misjudged):
             continue
-        spoke = column.spoke_at if column else None
-        ahead = facts.time - examined.now if facts else spoke - examined.now if spoke is not None else 0
-        if ahead > _SKEW_SECONDS or (facts and -ahead > _SKEW_SECONDS):
-            yield on_node(node, f"its clock is {abs(ahead)} s {'ahead' if ahead > 0 else 'behind'}")
+        ahead_seconds = 0
+        if facts := examined.facts.get(node):
+            ahead_seconds = facts.time - examined.now
+        elif column and column.spoke_at is not None:
+            ahead_seconds = max(column.spoke_at - examined.now, 0)  # a report from the past may just be old
+        if abs(ahead_seconds) > _SKEW_SECONDS:
+            yield on_node(node, f"its clock is {abs(ahead_seconds)} s {'ahead' if ahead_seconds > 0 else 'behind'}")
 
 
 @rule(
@@ -241,15 +254,12 @@ def certificate_expires(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         if (info := column.published.info) is None:
             continue
-        of_api, of_store = (
-            expiry(end, examined.now) for end in (info.api_certificate_end, info.store_certificate_end)
-        )
-        if of_store:  # the more urgent one
-            match = on_node(node, f"its certificate for etcd {of_store}")
+        if store_expiry := expiry(info.store_certificate_end, examined.now):  # the more urgent one
+            match = on_node(node, f"its certificate for etcd {store_expiry}")
             yield match.with_wording(steps=(step(f"On NODE, {RENEW}."),))
-        elif of_api:
+        elif api_expiry := expiry(info.api_certificate_end, examined.now):
             may_renew_itself = (info.api_certificate_end or 0) - examined.now >= _RENEWAL_SECONDS
-            yield replace(on_node(node, f"it {of_api}"), is_advice=may_renew_itself)
+            yield replace(on_node(node, f"it {api_expiry}"), is_advice=may_renew_itself)
 
 
 @rule(
@@ -329,7 +339,7 @@ def rollout(examined: Examined) -> Iterator[Match]:
     behind = _behind(examined)
     if waiting := tuple(typed_names.in_order(node for node in behind if _awaits_turn(node, examined))):
         reports = [column.published.applied for column in examined.columns.values()]
-        done = sum(proves(each, examined.digest) for each in reports if each)
+        done = sum(proves(applied, examined.digest) for applied in reports if applied)
         yield Match(
             "cluster",
             "cluster",
@@ -353,15 +363,10 @@ def executor_not_running(examined: Examined) -> Iterator[Match]:
     behind = _behind(examined)
     for node, column in examined.columns.items():
         if node not in behind and _reports_config(column) and executor_has_stopped(column):
-            found = on_node(node, f"its agent reports, but its executor has not for more than {STALE} s")
-            is_needed = examined.digest or _lacks_its_journal(column)
-            yield replace(found, severity=None if is_needed else "info")
-
-
-def _lacks_its_journal(column: Column) -> bool:
-    """Return whether an agent misses its executor's events."""
-    log = column.published.log
-    return log is not None and log.lacks_executor
+            match = on_node(node, f"its agent reports, but its executor has not for more than {STALE} s")
+            log = column.published.log
+            is_needed = examined.digest or (log and log.lacks_executor)  # for a configuration or the journal
+            yield replace(match, severity=None if is_needed else "info")
 
 
 @rule(
@@ -378,13 +383,17 @@ def _lacks_its_journal(column: Column) -> bool:
 )
 def journal_unread(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        log, info = column.published.log, column.published.info
-        if not (log and log.unread and log.fault_since and info and column.online):
+        log = column.published.log
+        info = column.published.info
+        if log is None or info is None or not column.online:
+            continue
+        if not (log.unread and log.fault_since):
             continue
         match = on_node(node, f"the kernel's messages are not read: {shortened(log.unread, 200)}")
+        is_lasting = abs(info.time - log.fault_since) > STALE
         if not log.lacks_executor:
             yield match
-        elif abs(info.time - log.fault_since) > STALE and not _has_executor_problem(column, examined):
+        elif is_lasting and not _has_executor_problem(column, examined):
             yield match.with_wording(steps=(step(executor_not_running.remedy),), action=executor_not_running.action)
 
 
@@ -413,8 +422,11 @@ def no_executor(examined: Examined) -> Iterator[Match]:
 
 def _lacks_executor(column: Column, examined: Examined) -> bool:
     """Return whether an agent has no executor. Its report has that after a delay, and a doctor's facts at once."""
-    log, facts = column.published.log, examined.facts.get(column.node)
-    return bool(column.online and ((log and log.lacks_executor) or (facts and facts.lacks_executor)))
+    if not column.online:
+        return False
+    log = column.published.log
+    facts = examined.facts.get(column.node)
+    return bool((log and log.lacks_executor) or (facts and facts.lacks_executor))
 
 
 def _has_executor_problem(column: Column, examined: Examined) -> bool:
@@ -426,11 +438,13 @@ def _has_executor_problem(column: Column, examined: Examined) -> bool:
 
 def _behind(examined: Examined) -> dict[str, str]:
     """Return the nodes that have not applied the configuration, with the reason."""
-    columns = examined.columns if examined.quorate and examined.digest != "" else {}
-    return {node: why for node, column in columns.items() if (why := _not_applied(column, examined.digest))}
+    if not examined.quorate or examined.digest == "":
+        return {}  # the current configuration is unknown
+    return {node: why for node, column in examined.columns.items() if (why := _not_applied(column, examined.digest))}
 
 
 def _awaits_turn(node: str, examined: Examined) -> bool:
+    """Return whether a node is behind only because a rollout has not reached it."""
     column = examined.columns[node]
     applied = column.published.applied
     return examined.is_rolling and applied is not None and not applied.error and not executor_has_stopped(column)
@@ -453,6 +467,7 @@ def _reports_config(column: Column) -> bool:
 
 
 def _not_applied(column: Column, digest: str | None) -> str | None:
+    """Return why a node lacks the configuration with this digest. None: it has it, needs none, or is unknown."""
     applied, info = column.published.applied, column.published.info
     if not _reports_config(column) or column.is_nvme_only:
         return None
@@ -482,11 +497,13 @@ def _short(digest: str | None) -> str:
     is_advice=True,
 )
 def name_kept(examined: Examined) -> Iterator[Match]:
-    for node, column in examined.columns.items() if not examined.proxmox_configures else ():
-        kept = column.published.applied.kept if _reports_config(column) and column.published.applied else ()
-        if kept:
-            seen = listed(f"{each.name} instead of {each.wanted} (LUN {each.wwid})" for each in kept)
-            yield replace(on_node(node, seen), names={"WWID": kept[0].wwid, "NAME": kept[0].wanted})
+    if examined.proxmox_configures:
+        return
+    for node, column in examined.columns.items():
+        applied = column.published.applied
+        if applied and applied.kept and _reports_config(column):
+            seen = listed(f"{kept.name} instead of {kept.wanted} (LUN {kept.wwid})" for kept in applied.kept)
+            yield Match("node", node, seen, (node,), {"WWID": applied.kept[0].wwid, "NAME": applied.kept[0].wanted})
 
 
 @rule(
@@ -501,22 +518,24 @@ def name_kept(examined: Examined) -> Iterator[Match]:
     needs=("files", "effective"),
 )
 def config_drifted(examined: Examined) -> Iterator[Match]:
-    for node, facts in examined.facts.items() if examined.digest else ():
-        column = examined.columns.get(node)
-        applied = column.published.applied if column else None
+    if not examined.digest:
+        return
+    for node, facts in examined.facts.items():
+        applied = examined.columns[node].published.applied if node in examined.columns else None
         if not facts.effective or applied is None or applied.digest != examined.digest:
             continue
-        drop_ins = render.render(
-            examined.configuration, examined.overrides, examined.digest or "", version=facts.version
-        )
-        names = next((file.text for file in facts.files if file.name.endswith(render.NAMES_FILE)), None)
         from pathfleet.core.config import drift  # noqa: PLC0415 - `status` only prints problems
 
-        differences = drift.differences(replace(drop_ins, names=names), facts.effective)
-        differences = [value for value in differences if not (value.needs_restart and applied.leftovers)]
-        other = [str(each) for each in differences if each.proven and each.keyword != "reservation_key"]
-        if other:
-            yield on_node(node, listed(other))
+        drop_ins = render.render(examined.configuration, examined.overrides, examined.digest, version=facts.version)
+        names = next((file.text for file in facts.files if file.name.endswith(render.NAMES_FILE)), None)
+        drifted = []
+        for difference in drift.differences(replace(drop_ins, names=names), facts.effective):
+            if difference.needs_restart and applied.leftovers:
+                continue  # `change-incomplete` has it
+            if difference.proven and difference.keyword != "reservation_key":  # keys are hidden
+                drifted.append(str(difference))
+        if drifted:
+            yield on_node(node, listed(drifted))
 
 
 @rule(
@@ -531,7 +550,7 @@ def config_drifted(examined: Examined) -> Iterator[Match]:
 )
 def too_many_voters(examined: Examined) -> Iterator[Match]:
     if examined.voters and examined.voters > MOST_VOTERS:
-        yield Match("cluster", "cluster", f"etcd has {examined.voters} voting members")
+        yield on_cluster(f"etcd has {examined.voters} voting members")
 
 
 @rule(
@@ -545,4 +564,4 @@ def too_many_voters(examined: Examined) -> Iterator[Match]:
 )
 def two_voters(examined: Examined) -> Iterator[Match]:
     if examined.voters == 2 and len(examined.columns) > 2:
-        yield Match("cluster", "cluster", f"2 of {len(examined.columns)} nodes are voting members")
+        yield on_cluster(f"2 of {len(examined.columns)} nodes are voting members")

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, filled, on_node, rule
+from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, filled, on_cluster, on_node, rule
 from pathfleet.core.doctor.problems.outputs import listed
+from pathfleet.core.doctor.rules.compared import shared_names
 from pathfleet.core.facts.boot.facts import Session
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.maps.nvme import ENDED_ON_FC, Controller
@@ -28,21 +29,22 @@ _ON_PURPOSE = "If the controller is gone on purpose, run `pathfleet accept nvme-
 
 
 def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
+    """Yield each node whose agent has a current report of its NVMe controllers, with that report."""
     for node in in_order(examined.columns):
         column = examined.columns[node]
         if column.published.info and column.published.info.nvme and not (column.nvme.doubt or column.proxmox_reports):
             yield node, column.published.info.nvme
 
 
-def _tried(examined: Examined, node: str, told: NvmeInfo) -> NvmeInfo:
+def _without_left_out(examined: Examined, node: str, report: NvmeInfo) -> NvmeInfo:
     """Return a report without the controllers that the boot has left out, because these have a cause."""
-    found = examined.columns[node].published.examination
-    left = found.not_logged_in if found else None
-    if not left or all(node not in cause.nodes for cause in examined.causes_of("not-logged-in")):
-        return told
-    portals = {portal for each in left.lacking for portal, _ in each.portals}
-    rest = (each for each in told.given_up if Session(address=each.traddr, port=each.trsvcid).portal not in portals)
-    return replace(told, given_up=tuple(rest))
+    result = examined.columns[node].published.examination
+    left_out = result.not_logged_in if result else None
+    if not left_out or all(node not in cause.nodes for cause in examined.causes_of("not-logged-in")):
+        return report
+    portals = {portal for luns in left_out.lacking for portal, _ in luns.portals}
+    rest = (lost for lost in report.given_up if Session(address=lost.traddr, port=lost.trsvcid).portal not in portals)
+    return replace(report, given_up=tuple(rest))
 
 
 def if_active_standby(cause: CauseEntry, examined: Examined) -> Steps:
@@ -95,7 +97,7 @@ def _unless_leftover(examined: Examined, match: Match) -> Match:
 def nvme_dead_disk(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         seen = [
-            f"{listed([*disk.mounts, *(each.name or each.device for each in disk.holders)])} on {disk.device}"
+            f"{listed([*disk.mounts, *(holder.label for holder in disk.holders)])} on {disk.device}"
             for disk in facts.dead_disks
         ]
         if seen:
@@ -103,9 +105,10 @@ def nvme_dead_disk(examined: Examined) -> Iterator[Match]:
 
 
 def _first_dead_volume(facts: NodeFacts) -> dict[str, str]:
+    """Return the values of VOLUME and GROUP for the remedy, or none if no volume lies on a dead disk."""
     for disk in facts.dead_disks:
         for holder in disk.holders:
-            if holder.name and (holder.uuid or "").startswith("LVM-"):
+            if holder.name and holder.is_volume:
                 return {"VOLUME": holder.name, "GROUP": volume_of_dm(holder.name).rpartition("/")[0]}
     return {}
 
@@ -124,33 +127,42 @@ def _first_dead_volume(facts: NodeFacts) -> dict[str, str]:
     may_leave=True,
 )
 def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
-    tried = ((node, _tried(examined, node, told)) for node, told in _reported(examined))
-    lacking = {node: told for node, told in tried if told.given_up}
-    planned = {node for each in examined.planned.cells for node in each.nodes}
-    on_fc = {node for node, told in lacking.items() if all(each.transport == "fc" for each in told.given_up)}
-    for node, told in lacking.items():
-        ports, names = ({getattr(each, field) for each in told.given_up} for field in ("traddr", "nqn"))
-        found = on_node(node, f"no controller for {listed(sorted(names))} at {listed(in_order(ports))}")
-        commands = [each.command for each in told.given_up]
-        steps, on_purpose = "`nvme connect`", f" {filled(_ON_PURPOSE, found)}" if examined.captures is None else ""
-        if all(each.isprintable() and "`" not in each and len(each) < _COMMAND_LIMIT for each in commands):
-            steps = " and ".join(f"`{each}`" for each in commands) + and_more(told.more)
-            remedy = f"Repair the connection, then run on {node} {steps}. Add the keys if the array needs any."
-            found = found.with_wording(remedy=f"{remedy} {_LASTING}{on_purpose}")
-        if node in on_fc:
-            remedy = f"Repair the connection. Only if udev does not connect then, run on {node} {steps}.{on_purpose}"
-            title = f"{node} has lost an NVMe/FC controller"
-            found = found.with_wording(title=title, meaning=ENDED_ON_FC, remedy=remedy, action="repair the connection")
-        kind = node in planned, node in on_fc
-        if (alike := sum((each in planned, each in on_fc) == kind for each in lacking)) > 1:
-            key = "planned" if node in planned else "cluster"
-            found = replace(found, key=key).with_wording(title=f"{alike} nodes need a new NVMe connect")
-            if node in on_fc:
-                found = replace(found, key=f"{key}-fc").with_wording(
-                    title=f"{alike} nodes have lost NVMe/FC controllers"
-                )
+    """Yield a match for each node. Nodes that agree in maintenance and transport are one problem."""
+    reports = {node: _without_left_out(examined, node, report) for node, report in _reported(examined)}
+    in_maintenance = {node for cells in examined.planned.cells for node in cells.nodes}
+    kinds = {node: (node in in_maintenance, _is_on_fc(report)) for node, report in reports.items() if report.given_up}
+    node_counts = Counter(kinds.values())
+    for node, (is_planned, is_on_fc) in kinds.items():
+        match = _controllers_match(node, reports[node], examined)
+        if (nodes := node_counts[is_planned, is_on_fc]) > 1:
+            key = "planned" if is_planned else "cluster"
+            state = "have lost NVMe/FC controllers" if is_on_fc else "need a new NVMe connect"
+            match = replace(match, key=f"{key}-fc" if is_on_fc else key).with_wording(title=f"{nodes} nodes {state}")
         # the loss of any other controller is also a cause
-        yield replace(found, severity="info", is_planned=True) if node in planned else found
+        yield replace(match, severity="info", is_planned=True) if is_planned else match
+
+
+def _is_on_fc(report: NvmeInfo) -> bool:
+    return all(controller.transport == "fc" for controller in report.given_up)
+
+
+def _controllers_match(node: str, report: NvmeInfo, examined: Examined) -> Match:
+    """Return the match of the controllers that a node has given up. It has their commands if they are safe."""
+    subsystems = sorted({controller.nqn for controller in report.given_up})
+    ports = in_order({controller.traddr for controller in report.given_up})
+    match = on_node(node, f"no controller for {listed(subsystems)} at {listed(ports)}")
+    commands = [controller.command for controller in report.given_up]
+    is_safe = all(line.isprintable() and "`" not in line and len(line) < _COMMAND_LIMIT for line in commands)
+    connect = " and ".join(f"`{line}`" for line in commands) + and_more(report.more) if is_safe else "`nvme connect`"
+    on_purpose = "" if examined.is_audit else f" {filled(_ON_PURPOSE, match)}"
+    if _is_on_fc(report):
+        remedy = f"Repair the connection. Only if udev does not connect then, run on {node} {connect}.{on_purpose}"
+        title = f"{node} has lost an NVMe/FC controller"
+        return match.with_wording(title=title, meaning=ENDED_ON_FC, remedy=remedy, action="repair the connection")
+    if not is_safe:
+        return match
+    remedy = f"Repair the connection, then run on {node} {connect}. Add the keys if the array needs any."
+    return match.with_wording(remedy=f"{remedy} {_LASTING}{on_purpose}")
 
 
 @rule(
@@ -163,13 +175,11 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
     action="give each node its own NQN",
 )
 def nvme_host_nqn_shared(examined: Examined) -> Iterator[Match]:
-    nodes = defaultdict[str, list[str]](list)
-    for node, told in _reported(examined):
-        for nqn in dict.fromkeys(told.host_nqns):
-            nodes[nqn].append(node)
-    if shared := {nqn: of for nqn, of in nodes.items() if len(of) > 1}:
-        seen = "; ".join(f"{shortened(nqn)} on {listed(of)}" for nqn, of in shared.items())
-        yield Match("cluster", "cluster", seen, tuple(in_order({node for of in shared.values() for node in of})))
+    nodes_by_nqn = defaultdict[str, list[str]](list)
+    for node, report in _reported(examined):
+        for nqn in dict.fromkeys(report.host_nqns):
+            nodes_by_nqn[nqn].append(node)
+    return shared_names(nodes_by_nqn)
 
 
 @rule(
@@ -188,10 +198,10 @@ def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
     for node, result in examined.results.items():
         for nqn, policy in result.iopolicies.items():
             policies[nqn].setdefault(policy, set()).add(node)
-    for nqn, of in sorted(policies.items()):
-        if len(of) > 1:
-            seen = "; ".join(f"{shortened(policy, 40)} on {listed(in_order(of[policy]))}" for policy in sorted(of))
-            yield Match("cluster", "cluster", f"{shortened(nqn)}: {seen}", tuple(in_order(set().union(*of.values()))))
+    for nqn, by_policy in sorted(policies.items()):
+        if len(by_policy) > 1:
+            places = (f"{shortened(name, 40)} on {listed(in_order(by_policy[name]))}" for name in sorted(by_policy))
+            yield on_cluster(f"{shortened(nqn)}: {'; '.join(places)}", set().union(*by_policy.values()))
 
 
 @rule(
@@ -212,16 +222,17 @@ def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
 )
 def nvme_ctrl_loss_tmo(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        used, limits, luns = _in_use(examined, facts), defaultdict[str, set[str]](set), set()
-        for each in facts.subsystems:
-            finite = [*filter(None, map(_limit, each.controllers))]
-            if finite and (at_risk := {*each.written, *used.intersection(each.namespaces)}):
-                for seconds, timer in finite:
+        used = _in_use(examined, facts)
+        limits = defaultdict[str, set[str]](set)
+        at_risk = set[str]()
+        for subsystem in facts.subsystems:
+            if luns := used.intersection(subsystem.namespaces).union(subsystem.written):
+                for seconds, timer in filter(None, map(_limit, subsystem.controllers)):
                     limits[timer].add(f"{seconds} s")
-                luns |= at_risk
-        if luns:
+                    at_risk |= luns
+        if at_risk:
             timers = " and ".join(f"{timer} is {listed(in_order(limits[timer]))}" for timer in sorted(limits))
-            yield on_node(node, f"{timers} under {listed(sorted(luns))}")
+            yield on_node(node, f"{timers} under {listed(sorted(at_risk))}")
 
 
 def _limit(controller: Controller) -> tuple[int, str] | None:
@@ -232,5 +243,6 @@ def _limit(controller: Controller) -> tuple[int, str] | None:
 
 def _in_use(examined: Examined, facts: NodeFacts) -> set[str]:
     """Return the LUNs with a storage, a mount or another device on them."""
-    stored = {wwid for wwid, each in examined.expectations.items() if each.storages and each.on(facts.node)}
-    return stored | {disk.wwid for disk in facts.disks or () if disk.wwid and (disk.holders or disk.mounts)}
+    luns = {wwid for wwid, expected in examined.expectations.items() if expected.storages and expected.on(facts.node)}
+    busy_disks = (disk for disk in facts.disks or () if disk.holders or disk.mounts)
+    return luns | {disk.wwid for disk in busy_disks if disk.wwid}

@@ -25,7 +25,7 @@ _RAISE_LIMIT = (
 
 def _matches(node: str, what: str, paths: Mapping[str, Sequence[str]]) -> Iterator[Match]:
     """Yield a match for each WWID with paths. All have the same evidence, which a node publishes only once."""
-    common = f"{what}: {listed(path for of_lun in paths.values() for path in of_lun)}"
+    common = f"{what}: {listed(path for wwid in paths for path in paths[wwid])}"
     seen = f"{common} on {shortened(node, 100)}"
     return (
         Match("lun", wwid, seen, (node,), evidence=MatchEvidence(common=common))
@@ -114,10 +114,10 @@ def _path_read_only(examined: Examined) -> Iterator[Match]:
 def path_limit_below_map(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         paths = {
-            map_.wwid: [f"{path} ({own} < {of_map})" for path, own, of_map in map_.lower_limits]
+            map_.wwid: [f"{path} ({limit} < {map_limit})" for path, limit, map_limit in map_.lower_limits]
             for map_ in facts.maps or ()
         }
-        limits = {map_.wwid: of_map for map_ in facts.maps or () for _, _, of_map in map_.lower_limits}
+        limits = {map_.wwid: map_limit for map_ in facts.maps or () for _, _, map_limit in map_.lower_limits}
         for match in _matches(node, "max_sectors_kb is below that of the map", paths):
             yield replace(match, names={"LIMIT": str(limits[match.subject])}) if len(limits) <= _MOST_LIMITS else match
 

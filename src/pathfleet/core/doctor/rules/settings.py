@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from msgspec.structs import replace
 
@@ -11,7 +11,7 @@ from pathfleet.core.config.proxmox import DROP_INS
 from pathfleet.core.config.render import OUR_FILES
 from pathfleet.core.doctor.findings import ITEMS, Examined, Match, MatchEvidence, on_node, rule
 from pathfleet.core.doctor.problems.outputs import listed
-from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.facts.node_facts import MapFacts, NodeFacts
 from pathfleet.core.maps.maps import Model
 from pathfleet.core.text.remedy import step
 from pathfleet.core.text.words import shortened
@@ -44,13 +44,17 @@ def queues_for_ever(examined: Examined) -> Iterator[Match]:
     for wwid in sorted(queued):
         match = Match("lun", wwid, "no-path-retry is `queue` in the cluster configuration")
         yield match.with_wording(steps=(step(_OF_ONE_LUN),))
-    found: dict[str, list[str]] = {}
+    common = "its map queues I/O indefinitely"
+    yield from _per_examined_lun(examined, lambda map_: map_.queues and map_.wwid not in queued, common)
+
+
+def _per_examined_lun(examined: Examined, applies: Callable[[MapFacts], bool], common: str) -> Iterator[Match]:
+    """Yield a match for each LUN, with the nodes to whose map a condition `applies`. `common` is the evidence."""
+    nodes_by_lun: dict[str, list[str]] = {}
     for node, facts in examined.facts.items():
-        for map_ in facts.maps or ():
-            if map_.queues and map_.wwid not in queued:
-                found.setdefault(map_.wwid, []).append(node)
-    for wwid, nodes in found.items():
-        common = "its map queues I/O indefinitely"
+        for map_ in filter(applies, facts.maps or ()):
+            nodes_by_lun.setdefault(map_.wwid, []).append(node)
+    for wwid, nodes in nodes_by_lun.items():
         yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), evidence=MatchEvidence(common=common))
 
 
@@ -69,14 +73,8 @@ def queues_for_ever(examined: Examined) -> Iterator[Match]:
     f"reconfigure`. {_IF_WANTED}",
 )
 def never_queues(examined: Examined) -> Iterator[Match]:
-    nodes_by_lun: dict[str, list[str]] = {}
-    for node, facts in examined.facts.items():
-        for map_ in facts.maps or ():
-            if map_.lacks_retries and not map_.is_local:
-                nodes_by_lun.setdefault(map_.wwid, []).append(node)
-    for wwid, nodes in nodes_by_lun.items():
-        common = "no_path_retry is not set"
-        yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), evidence=MatchEvidence(common=common))
+    common = "no_path_retry is not set"
+    return _per_examined_lun(examined, lambda map_: map_.lacks_retries and not map_.is_local, common)
 
 
 @rule(
@@ -102,7 +100,10 @@ def default_outranked(examined: Examined) -> Iterator[Match]:
 
 
 def _outranked_defaults(facts: NodeFacts) -> Iterator[str]:
-    """Yield the evidence for each such line. One that some maps use is a fallback for their arrays."""
+    """Yield the evidence for each line in local `defaults` whose value no map uses.
+
+    A value that only some maps use is a fallback for their arrays.
+    """
     written = merged(file.text for file in facts.files)
     local = merged(file.text for file in facts.files if not file.name.endswith((*OUR_FILES, *DROP_INS)))
     loaded = of_text(facts.effective or "")
@@ -134,12 +135,18 @@ def _outranked_defaults(facts: NodeFacts) -> Iterator[str]:
 )
 def recheck_wwid_off(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        # a release prints the keyword if it has it, also as a backport
-        if facts.effective is None or _RECHECK not in facts.effective:
-            continue
-        resolver = Resolver(of_node(facts.effective, (file.text for file in facts.files)))
-        models = {disk.map: Model(disk.vendor, disk.product) for disk in facts.disks or ()}
-        scsi = (map_.wwid for map_ in facts.maps or () if any(name.startswith("sd") for name in map_.slaves))
-        choices = (resolver.choose(wwid, models.get(wwid, Model()), _RECHECK) for wwid in scsi)
-        if places := sorted({each.key[0] for each in choices if each.key and each.value == "no" and each.is_sure}):
-            yield replace(on_node(node, f"{_RECHECK} is `no` in {listed(places)}"), key="nodes")
+        if sections := sorted(set(_sections_without_recheck(facts))):
+            yield replace(on_node(node, f"{_RECHECK} is `no` in {listed(sections)}"), key="nodes")
+
+
+def _sections_without_recheck(facts: NodeFacts) -> Iterator[str]:
+    """Yield for each SCSI map the section that surely turns `recheck_wwid` off."""
+    if facts.effective is None or _RECHECK not in facts.effective:
+        return  # a release prints the keyword if it has it, also as a backport
+    resolver = Resolver(of_node(facts.effective, (file.text for file in facts.files)))
+    models = {disk.map: Model(disk.vendor, disk.product) for disk in facts.disks or ()}
+    for map_ in facts.maps or ():
+        if any(name.startswith("sd") for name in map_.slaves):
+            choice = resolver.choose(map_.wwid, models.get(map_.wwid, Model()), _RECHECK)
+            if choice.key and choice.value == "no" and choice.is_sure:
+                yield choice.key[0]

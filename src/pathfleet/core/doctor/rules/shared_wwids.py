@@ -22,7 +22,7 @@ from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.report import examination
-from pathfleet.core.text import typed_names
+from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import shortened
 
 
@@ -43,6 +43,7 @@ from pathfleet.core.text.words import shortened
     error_if="data-at-risk",
 )
 def duplicate_wwid(examined: Examined) -> Iterator[Match]:
+    """Yield one match for each LUN. Of several signs, the last in this list is the most exact, and stays."""
     evidence = (
         *of_different_maps(examined),
         *_of_different_disks(examined),
@@ -60,22 +61,22 @@ def of_different_maps(examined: Examined) -> Iterator[Match]:
     if not identities:
         return
     for wwid, maps in by_lun(map_ for map_ in examined.disputed_maps() if map_.size).items():
-        answers = identities.get(wwid, {})
-        sizes = [{map_.size for map_ in maps if map_.node in nodes} for nodes in answers.values()]
-        is_growing = any(len(of_serial) > 1 for of_serial in sizes)
+        nodes_by_identity = identities.get(wwid, {})
+        sizes = [{map_.size for map_ in maps if map_.node in nodes} for nodes in nodes_by_identity.values()]
+        is_growing = any(len(serial_sizes) > 1 for serial_sizes in sizes)
         if is_growing or len(set().union(*sizes)) < 2:
             continue
-        if any(_is_of_controller(identity, nodes[0], examined) for identity, nodes in answers.items()):
+        if any(_is_of_controller(identity, nodes[0], examined) for identity, nodes in nodes_by_identity.items()):
             continue
         seen = (
-            f"serial number and size differ between {' and '.join(map(listed, answers.values()))}, "
+            f"serial number and size differ between {' and '.join(map(listed, nodes_by_identity.values()))}, "
             "which is normal only while a LUN of a stretched pair is being grown"
         )
         yield of_lun(wwid, maps, seen).with_evidence(ambiguous_seconds=FOLLOW_SECONDS)
 
 
 def _is_of_controller(identity: str, node: str, examined: Examined) -> bool:
-    """Return whether several LUNs of a node share an identity."""
+    """Return whether several LUNs of a node share an identity, which is then that of a controller."""
     published = examination.values_in(examined.results[node].traits[examination.IDENTITY])
     return any(value == identity and len(luns) > 1 for value, luns in published)
 
@@ -89,10 +90,11 @@ def _of_different_disks(examined: Examined) -> Iterator[Match]:
 
 
 def _are_two_luns(first: list[Disk], second: list[Disk]) -> bool:
-    """Compare the disks of two serial numbers. Paths join a map only with its size, so those in it are growing."""
+    """Return whether the disks of two serial numbers have no size in common, and so are two LUNs."""
     if any(disk.map for disk in first) and any(disk.map for disk in second):
-        return False
-    first_sizes, second_sizes = ({disk.size for disk in disks if disk.size} for disks in (first, second))
+        return False  # paths join a map only with its size, so the LUN is growing
+    first_sizes = {disk.size for disk in first if disk.size}
+    second_sizes = {disk.size for disk in second if disk.size}
     return bool(first_sizes and second_sizes) and first_sizes.isdisjoint(second_sizes)
 
 
@@ -107,9 +109,7 @@ def _of_different_models(examined: Examined) -> Iterator[Match]:
         names = sorted(set().union(*models.values()))
         if len(names) > 1:
             nodes = [node for node, own in models.items() if len(own) > 1] or list(models)
-            yield Match(
-                "lun", wwid, f"vendor and product {listed(map(repr, names))}", tuple(typed_names.in_order(nodes))
-            )
+            yield Match("lun", wwid, f"vendor and product {listed(map(repr, names))}", tuple(in_order(nodes)))
 
 
 def _of_different_arrays(examined: Examined) -> Iterator[Match]:
@@ -124,11 +124,10 @@ def _of_different_arrays(examined: Examined) -> Iterator[Match]:
 
 
 def _differing_identities(examined: Examined) -> Iterator[Match]:
+    """Yield the LUNs for which nodes publish different vendors, products or serial numbers."""
     for wwid, answers in examined.answers(examination.IDENTITY, differing=True).items():
         seen = "vendor, product or serial number differ between " + " and ".join(map(listed, answers.values()))
-        yield Match(
-            "lun", wwid, seen, tuple(typed_names.in_order(node for nodes in answers.values() for node in nodes))
-        )
+        yield Match("lun", wwid, seen, tuple(in_order(node for nodes in answers.values() for node in nodes)))
 
 
 @rule(

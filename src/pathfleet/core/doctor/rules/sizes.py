@@ -56,11 +56,11 @@ def map_size_differs(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         sizes = {disk.device: disk.size for disk in facts.disks or ()}
         for map_ in facts.maps or ():
-            paths = {size for device in map_.slaves if (size := sizes.get(device))}
-            if map_.size and paths and paths != {map_.size}:
-                of_paths = listed(f"{size} bytes" for size in sorted(paths))
-                seen = f"on {node} the map has {map_.size} bytes, its paths {of_paths}"
-                shrank = min(paths) < map_.size
+            path_sizes = {size for device in map_.slaves if (size := sizes.get(device))}
+            if map_.size and path_sizes and path_sizes != {map_.size}:
+                size_list = listed(f"{size} bytes" for size in sorted(path_sizes))
+                seen = f"on {node} the map has {map_.size} bytes, its paths {size_list}"
+                shrank = min(path_sizes) < map_.size
                 yield Match(
                     "lun", map_.wwid, seen, (node,), severity="error" if shrank else None, is_advice=not shrank
                 )

@@ -39,7 +39,7 @@ _QUEUES: Final = re.compile("(^|;)no_path_retry=(queue|[1-9])")
     error_if="failed-io",
 )
 def thin_pool_full(examined: Examined) -> Iterator[Match]:
-    return _of_pools(examined, full_pools, "is full", "the kernel has found no free block in it")
+    return _pool_matches(examined, full_pools, "is full", "the kernel has found no free block in it")
 
 
 @rule(
@@ -55,7 +55,7 @@ def thin_pool_full(examined: Examined) -> Iterator[Match]:
     error_if="failed-io",
 )
 def thin_pool_failed(examined: Examined) -> Iterator[Match]:
-    return _of_pools(examined, failed_pools, "has failed", "the kernel has stopped writing its metadata")
+    return _pool_matches(examined, failed_pools, "has failed", "the kernel has stopped writing its metadata")
 
 
 @rule(
@@ -120,9 +120,10 @@ def _users(column: Column, pool: LunObject) -> UsedLuns:
     return users_on({column.node: set(pool.luns)}, {column.node: users})
 
 
-def _of_pools(
+def _pool_matches(
     examined: Examined, find: Callable[[Published], dict[LunObject, Event]], state: str, seen: str
 ) -> Iterator[Match]:
+    """Yield a match for each pool that `find` returns for a node. `state` ends its title."""
     for node in last_contents(examined.columns.values()):
         for pool, event in find(examined.columns[node].published).items():
             users = used_by(_users(examined.columns[node], pool), ())

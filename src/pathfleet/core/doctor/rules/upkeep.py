@@ -7,18 +7,17 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
-from datetime import UTC, datetime
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import REBOOT, Examined, Match, MatchEvidence, Wording, on_node, rule
+from pathfleet.core.doctor.findings import REBOOT, Examined, Match, MatchEvidence, on_cluster, on_node, rule
 from pathfleet.core.doctor.problems.outputs import NO_TARGET, listed
 from pathfleet.core.report import etcd
-from pathfleet.core.storage.unfinished_work import abandoned
+from pathfleet.core.storage.unfinished_work import Run, abandoned
 from pathfleet.core.text.remedy import is_plain, step
 from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.etcd.upkeep import MAKE_ROOM, STATES, spare
-from pathfleet.core.wire.wire import STALE
+from pathfleet.core.wire.wire import STALE, utc
 
 _FAILURES = ("down", "cut-off")
 _OF_ANOTHER = (
@@ -40,15 +39,12 @@ _UNKNOWN = "Compare `pathfleet config history` with what was intended, and run t
 )
 def alert_route_failing(examined: Examined) -> Iterator[Match]:
     for name, why in examined.failing_routes:
-        title = f"Alerts do not reach the notification target {name}"
-        yield Match(
-            "cluster",
-            f"route-{name}",
-            f"{name}: {why}",
-            names={"ROUTE": name},
-            evidence=MatchEvidence(detail=why),
-            wording=Wording(title=title),
-        )
+        match = _route_match(name, why, f"Alerts do not reach the notification target {name}")
+        yield replace(match, names={"ROUTE": name})
+
+
+def _route_match(name: str, why: str, title: str) -> Match:
+    return Match("cluster", f"route-{name}", f"{name}: {why}").with_evidence(detail=why).with_wording(title=title)
 
 
 @rule(
@@ -61,14 +57,7 @@ def alert_route_failing(examined: Examined) -> Iterator[Match]:
 )
 def alert_route_without_tls(examined: Examined) -> Iterator[Match]:
     for name, why in examined.exposed_routes:
-        title = f"The notification target {name} can expose its password"
-        yield Match(
-            "cluster",
-            f"route-{name}",
-            f"{name}: {why}",
-            evidence=MatchEvidence(detail=why),
-            wording=Wording(title=title),
-        )
+        yield _route_match(name, why, f"The notification target {name} can expose its password")
 
 
 @rule(
@@ -85,20 +74,22 @@ def alert_route_without_tls(examined: Examined) -> Iterator[Match]:
 )
 def no_notification_target(examined: Examined) -> Iterator[Match]:
     if examined.lacks_routes and examined.columns:
-        match = Match("cluster", "cluster", "the cluster has no notification target")
-        is_settled = any(mute.covers(NO_TARGET, match.subject, ()) for mute in examined.mutes)
-        yield replace(match, severity="info", is_advice=True) if is_settled else match
+        match = on_cluster("the cluster has no notification target")
+        is_acknowledged = any(mute.covers(NO_TARGET, match.subject, ()) for mute in examined.mutes)
+        yield replace(match, severity="info", is_advice=True) if is_acknowledged else match
 
 
-def _told(examined: Examined) -> Iterator[tuple[str, etcd.Troubles]]:
-    """Yield what nodes that are online have found lately, by their own clocks.
-
-    Nothing while the store fails: these warnings would hide that in the state for monitoring.
-    """
-    for node, column in examined.columns.items() if examined.quorate and not examined.store_trouble else ():
-        found, info = etcd.salvage(column.published.values.get(etcd.KEY)), column.published.info
-        if found and info and column.online and info.time - found.time <= STALE:
-            yield node, found
+def _etcd_reports(examined: Examined) -> dict[str, etcd.Troubles]:
+    """Return what each node that is online has found out about etcd lately, by its own clock."""
+    if examined.is_store_lost:
+        return {}  # these warnings would hide the failure in the state for monitoring
+    reports = {}
+    for node, column in examined.columns.items():
+        report = etcd.salvage(column.published.values.get(etcd.KEY))
+        info = column.published.info
+        if report and info and column.online and info.time - report.time <= STALE:
+            reports[node] = report
+    return reports
 
 
 @rule(
@@ -113,21 +104,15 @@ def _told(examined: Examined) -> Iterator[tuple[str, etcd.Troubles]]:
     may_leave=True,
 )
 def etcd_member_down(examined: Examined) -> Iterator[Match]:
-    told = [found for _, found in _told(examined)]
-    failed = {name: (state, each) for each in told for name, state in each.members.items() if state in _FAILURES}
-    for name, (state, found) in sorted(failed.items()):
-        working, shown = max(found.voters - len(failed), 0), shortened(name, 100)
-        detail = spare(working, found.voters)
-        seen, title = f"{shown} {STATES[state]}; {detail}", f"The etcd member {shown} is down"
-        match = Match(
-            "cluster",
-            name,
-            seen,
-            names={"MEMBER": name},
-            evidence=MatchEvidence(detail=detail),
-            wording=Wording(title=title),
-        )
-        yield match if any(each.is_own for each in told) else match.with_wording(steps=(step(_OF_ANOTHER),))
+    reports = _etcd_reports(examined).values()
+    failed = {name: report for report in reports for name, state in report.members.items() if state in _FAILURES}
+    is_own_etcd = any(report.is_own for report in reports)
+    for name, report in sorted(failed.items()):
+        member = shortened(name, 100)
+        detail = spare(max(report.voters - len(failed), 0), report.voters)
+        match = Match("cluster", name, f"{member} {STATES[report.members[name]]}; {detail}", names={"MEMBER": name})
+        match = match.with_evidence(detail=detail).with_wording(title=f"The etcd member {member} is down")
+        yield match if is_own_etcd else match.with_wording(steps=(step(_OF_ANOTHER),))
 
 
 @rule(
@@ -140,10 +125,14 @@ def etcd_member_down(examined: Examined) -> Iterator[Match]:
     is_advice=True,
 )
 def etcd_member_unknown(examined: Examined) -> Iterator[Match]:
-    unknown = [(node, name) for node, each in _told(examined) for name, of in each.members.items() if of == "unknown"]
-    if unknown:
-        nodes, names = (listed(sorted({*each})) for each in zip(*unknown, strict=True))
-        yield Match("cluster", "cluster", f"{nodes} cannot tell the state of {names}")
+    nodes = []
+    members = set()
+    for node, report in _etcd_reports(examined).items():
+        if unknown := [name for name, state in report.members.items() if state == "unknown"]:
+            nodes.append(node)
+            members.update(unknown)
+    if nodes:
+        yield on_cluster(f"{listed(sorted(nodes))} cannot tell the state of {listed(sorted(members))}")
 
 
 @rule(
@@ -156,16 +145,10 @@ def etcd_member_unknown(examined: Examined) -> Iterator[Match]:
     action="make room",
 )
 def etcd_nearly_full(examined: Examined) -> Iterator[Match]:
-    if found := max(
-        (each for _, each in _told(examined) if each.percent), key=lambda each: each.percent, default=None
-    ):
-        remedy = None if found.is_own else f"pathfleet does not change this etcd. To make room, {MAKE_ROOM}."
-        yield Match(
-            "cluster",
-            "cluster",
-            f"its file has at least {found.percent}% of the quota",
-            wording=Wording(remedy=remedy),
-        )
+    fullest = max(_etcd_reports(examined).values(), key=lambda report: report.percent, default=None)
+    if fullest and fullest.percent:
+        remedy = None if fullest.is_own else f"pathfleet does not change this etcd. To make room, {MAKE_ROOM}."
+        yield on_cluster(f"its file has at least {fullest.percent}% of the quota").with_wording(remedy=remedy)
 
 
 @rule(
@@ -177,9 +160,9 @@ def etcd_nearly_full(examined: Examined) -> Iterator[Match]:
     action="free space there",
 )
 def etcd_disk_low(examined: Examined) -> Iterator[Match]:
-    for node, found in _told(examined):
-        if found.needed_mib:
-            yield on_node(node, f"a defragmentation needs {found.needed_mib} MiB of free space")
+    for node, report in _etcd_reports(examined).items():
+        if report.needed_mib:
+            yield on_node(node, f"a defragmentation needs {report.needed_mib} MiB of free space")
 
 
 @rule(
@@ -192,8 +175,8 @@ def etcd_disk_low(examined: Examined) -> Iterator[Match]:
     is_advice=True,
 )
 def etcd_not_restarted(examined: Examined) -> Iterator[Match]:
-    for node, found in _told(examined):
-        if found.stays_down:
+    for node, report in _etcd_reports(examined).items():
+        if report.stays_down:
             yield on_node(node, "the unit of etcd lacks the drop-in of pathfleet")
 
 
@@ -207,24 +190,26 @@ def etcd_not_restarted(examined: Examined) -> Iterator[Match]:
     accepted="dropped",
 )
 def work_unfinished(examined: Examined) -> Iterator[Match]:
-    for run in abandoned(examined.runs, examined.now, can_renew=examined.quorate and not examined.store_trouble):
+    for run in abandoned(examined.runs, examined.now, can_renew=not examined.is_store_lost):
         work = run.work
-        who = (f" {word} {name}" for word, name in (("of", run.author), ("on", run.node)) if name and is_plain(name))
-        end = "stopped" if run.stopped else "was last seen running"
-        last_seen = datetime.fromtimestamp(min(run.time, examined.now), UTC)
-        detail = f"the command{''.join(who)} {end} at {last_seen:%F %H:%M} UTC"
-        first = f"To continue, run `{work.command}`." if work.command else _UNKNOWN
-        name = f"{work_unfinished.code}:{work.key}"
-        give_up = f"pathfleet accept {shlex.quote(name)} --decommission"
-        last = f"If nothing is left to do, or you no longer want it, run `{give_up}`."
-        yield Match(
-            "cluster",
-            work.key,
-            f"{work.title}: {detail}",
-            evidence=MatchEvidence(detail=detail),
-            wording=Wording(
-                remedy=f"{first} {last}",
-                title=f"Not finished: {work.title}",
-                action=work.command and f"run `{work.command}`",
-            ),
+        detail = _last_seen(run, examined.now)
+        resume = f"To continue, run `{work.command}`." if work.command else _UNKNOWN
+        problem_id = f"{work_unfinished.code}:{work.key}"
+        give_up = f"pathfleet accept {shlex.quote(problem_id)} --decommission"
+        match = Match("cluster", work.key, f"{work.title}: {detail}", evidence=MatchEvidence(detail=detail))
+        yield match.with_wording(
+            title=f"Not finished: {work.title}",
+            action=work.command and f"run `{work.command}`",
+            remedy=f"{resume} If nothing is left to do, or you no longer want it, run `{give_up}`.",
         )
+
+
+def _last_seen(run: Run, now: int) -> str:
+    """Return a clause such as `the command of root on pve1 stopped at 2026-01-10 08:06 UTC`."""
+    command = "the command"
+    if run.author and is_plain(run.author):
+        command += f" of {run.author}"
+    if run.node and is_plain(run.node):
+        command += f" on {run.node}"
+    state = "stopped" if run.stopped else "was last seen running"
+    return f"{command} {state} at {utc(min(run.time, now)):%F %H:%M} UTC"

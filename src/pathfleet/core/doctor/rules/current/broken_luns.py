@@ -108,10 +108,10 @@ def _covered(mute: Mute, cells: Sequence[Broken], severity: Severity, examined: 
     return [cell for cell in own if not _is_suspended_in_use(cell, examined)]
 
 
-def together(found: list[Broken], examined: Examined, mute: Mute | None) -> Iterator[Match]:
+def together(cells: list[Broken], examined: Examined, mute: Mute | None) -> Iterator[Match]:
     """Yield one match for all these LUNs."""
-    if found:
-        yield replace(_match(found, examined), mute=mute, broken=tuple(found))
+    if cells:
+        yield replace(_match(cells, examined), mute=mute, broken=tuple(cells))
 
 
 def _match(cells: Sequence[Broken], examined: Examined) -> Match:
@@ -442,6 +442,7 @@ def _is_suspended_in_use(cell: Broken, examined: Examined) -> bool:
 
 
 def _if_suspended_in_use(examined: Examined, match: Match) -> Match:
+    """Return suspended LUNs as an error if one of them is in use or needed, and that has lasted."""
     is_outage = any(_is_suspended_in_use(cell, examined) for cell in match.broken)
     return replace(match, severity="error") if is_outage else match
 
@@ -544,6 +545,7 @@ luns_mixed_priorities = _lun_rule(
 
 
 def _with_writers(examined: Examined, match: Match) -> Match:
+    """Return read-only LUNs with their writers in the title."""
     writers = {
         (cell.node, user.kind, user.name) for cell in match.broken for user in examined.writers(cell.node, cell.wwid)
     }

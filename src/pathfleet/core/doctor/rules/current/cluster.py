@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, MatchEvidence, Wording, rule
+from pathfleet.core.doctor.findings import Examined, Match, MatchEvidence, Wording, on_cluster, rule
 from pathfleet.core.doctor.problems.outputs import Concerned
 from pathfleet.core.fabric.maintenance.window_status import STOP_ACTION, STOP_REMEDY, MaintenanceWindow
 from pathfleet.core.matrix.causes import STORE_TITLE
@@ -26,7 +26,7 @@ from pathfleet.core.text.remedy import step
 )
 def store_unavailable(examined: Examined) -> Iterator[Match]:
     if examined.store_trouble:
-        yield Match("cluster", "cluster", examined.store_trouble)
+        yield on_cluster(examined.store_trouble)
 
 
 @rule(
@@ -42,7 +42,7 @@ def store_unavailable(examined: Examined) -> Iterator[Match]:
 )
 def no_quorum(examined: Examined) -> Iterator[Match]:
     if not examined.quorate:
-        yield Match("cluster", "cluster", "the cluster store has no quorum")
+        yield on_cluster("the cluster store has no quorum")
 
 
 @rule(
@@ -57,29 +57,18 @@ def no_quorum(examined: Examined) -> Iterator[Match]:
 )
 def store_file_damaged(examined: Examined) -> Iterator[Match]:
     if examined.damaged:
-        yield Match("cluster", "cluster", f"lost, damaged or outdated: {', '.join(examined.damaged)}")
+        yield on_cluster(f"lost, damaged or outdated: {', '.join(examined.damaged)}")
 
 
 def _window_match(window: MaintenanceWindow, examined: Examined, verb: str, progress: str) -> Match:
     """Return the match of a window. If its work is no longer safe, the remedy is to stop it."""
-    match = Match(
-        "cluster",
-        f"window-{window.id}",
-        f"{window.subject}: {progress}",
-        names={"WINDOW": str(window.id)},
-        evidence=MatchEvidence(detail=progress),
-        wording=Wording(title=f"Maintenance of {window.subject} {verb}", note=window.purpose),
-    )
-    warning = dict(examined.planned.unsafe).get(window.id)
-    if not warning:
-        return match
-    return (
-        replace(match, seen=f"{match.seen}. {warning}")
-        .with_evidence(detail=f"{progress}. {warning}")
-        .with_wording(
-            title=f"{match.wording.title}, and is not safe now", action=STOP_ACTION, steps=(step(STOP_REMEDY),)
-        )
-    )
+    wording = Wording(title=f"Maintenance of {window.subject} {verb}", note=window.purpose)
+    if warning := dict(examined.planned.unsafe).get(window.id):
+        progress = f"{progress}. {warning}"
+        title = f"{wording.title}, and is not safe now"
+        wording = replace(wording, title=title, action=STOP_ACTION, steps=(step(STOP_REMEDY),))
+    match = Match("cluster", f"window-{window.id}", f"{window.subject}: {progress}", names={"WINDOW": str(window.id)})
+    return replace(match, evidence=MatchEvidence(detail=progress), wording=wording)
 
 
 def _why_overdue(window: MaintenanceWindow) -> str:
@@ -155,4 +144,4 @@ def maintenance(examined: Examined) -> Iterator[Match]:
 )
 def check_failed(examined: Examined) -> Iterator[Match]:
     if examined.defects:
-        yield Match("cluster", "cluster", "; ".join(examined.defects))
+        yield on_cluster("; ".join(examined.defects))

@@ -281,11 +281,9 @@ def _wwids(marks: set[str], candidates: Iterable[str]) -> set[str]:
 
 def _never_had(column: Column, examined: Examined) -> set[str]:
     """Return the LUNs that the cluster expects on a node, and that were missing by its last report."""
-    absent = {
-        wwid: expected
-        for wwid, expected in examined.expectations.items()
-        if wwid not in column.maps and wwid not in column.had and expected.is_declared_on(column.node)
-    }
+    expectations = examined.expectations
+    never_seen = (wwid for wwid in expectations if wwid not in column.maps and wwid not in column.had)
+    absent = {wwid: expectations[wwid] for wwid in never_seen if expectations[wwid].is_declared_on(column.node)}
     if not absent or column.spoke_at is None:
         return set()
     column_when_fresh = judge(column.node, True, column.published, column.spoke_at)

@@ -49,6 +49,7 @@ def _multipathd(examined: Examined, node: str) -> _Multipathd:
 
 
 def _for_node(examined: Examined, match: Match) -> Match:
+    """Return the match of a stopped multipathd with the remedy for the distribution and kernel of its node."""
     if not may_have_mpathconf(examined.distribution(match.nodes)):
         match = match.with_wording(steps=(step(f"{_START} {NO_RETURN}"),))
     return if_turned_off(examined, match)
@@ -203,11 +204,10 @@ def report_stale(examined: Examined) -> Iterator[Match]:
 def node_unknown(examined: Examined) -> Iterator[Match]:
     specific_rules = (daemon_not_running, daemon_cannot_tell, node_not_reporting, report_stale)
     explained_nodes = {match.subject for specific in specific_rules for match in specific.find(examined)}
-    is_store_lost = examined.store_trouble or not examined.quorate
     for node, column in examined.columns.items():
         if column.doubt:
-            is_explained = node in explained_nodes or column.is_misjudged or (column.is_unheard and is_store_lost)
-            if not is_explained:
+            is_due_to_store = column.is_unheard and examined.is_store_lost
+            if node not in explained_nodes and not column.is_misjudged and not is_due_to_store:
                 yield on_node(node, column.doubt)
         elif column.gap and not column.proxmox_reports:
             yield on_node(node, column.gap)
