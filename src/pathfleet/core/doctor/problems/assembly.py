@@ -115,7 +115,7 @@ def _as_one(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match:
 def _as_cells(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match:
     """Return one match that has the LUNs of all as its cells. It keeps the names and the meaning that all share."""
     first = matches[0]
-    cells = []
+    cells: list[Broken] = []
     for match in matches:
         reason = match.evidence.detail or match.seen
         cells += (Broken(rule.code, match.subject, node, reason, match.seen) for node in match.nodes or examined.nodes)

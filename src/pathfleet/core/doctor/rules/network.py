@@ -31,7 +31,7 @@ from pathfleet.core.text.words import shortened
 def route_leaves_elsewhere(examined: Examined) -> Iterator[Match]:
     for node in in_order(examined.columns):
         report = examined.fabric_report(node)
-        clauses = []
+        clauses: list[str] = []
         for port in report.initiators if report else ():
             detours = port.detours or ()
             clauses += (f"{port.name} reaches {listed(route.portals)} through {route.interface}" for route in detours)
