@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgspec
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import mutes
@@ -18,7 +19,9 @@ def migrated(name: str, content: bytes) -> bytes:
     except Malformed:
         return content
     current = tuple(map(_current_mute, stored))
-    return content if current == stored else mutes.encode(current) or content
+    if current == stored:
+        return content
+    return msgspec.json.encode({"mutes": current}, order="sorted")  # `mutes.encode` would change the order of the list
 
 
 def _current_mute(mute: Mute) -> Mute:

@@ -423,7 +423,7 @@ async def test_the_notifications_of_proxmox_are_suggested_until_they_are_a_route
 
 @in_simulated_time
 async def test_waiting_and_muted_alerts_do_not_count_as_reported():
-    alerts = {"open": ALERT, "waiting": replace(ALERT, message=None), "muted": replace(ALERT, muted=NOW, silenced=NOW)}
+    alerts = {"open": ALERT, "waiting": replace(ALERT, message=None), "muted": replace(ALERT, muted=NOW)}
     node = await sender(Record(alerts), "b")
     await steps(node, 0)
     assert [*node.alerts.reported()] == ["open"]
