@@ -107,9 +107,8 @@ async def _wwid(store: Store, seen: LunsSeen, name: str) -> str:
 
 def _having(seen: LunsSeen, wwid: str) -> list[str]:
     """Return the nodes that have a disk or a map of the LUN."""
-    return [
-        node for lun in seen.luns if lun.wwid == wwid for node, there in lun.nodes.items() if there.disks or there.map
-    ]
+    by_node = next((lun.nodes for lun in seen.luns if lun.wwid == wwid), {})
+    return [node for node, there in by_node.items() if there.disks or there.map]
 
 
 def _unseen(seen: LunsSeen, name: str) -> str:

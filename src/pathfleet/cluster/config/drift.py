@@ -173,8 +173,9 @@ async def _changed_at(store: Store) -> int:
         changes = (await record.settled(store)).changes
     except Malformed:
         return 0
+    of_files = (change for change in reversed(changes) if not change.is_action)
     # the time of a change by another program is not known
-    return next((each.time for each in reversed(changes) if not each.is_action and (each.summary or each.author)), 0)
+    return next((change.time for change in of_files if change.summary or change.author), 0)
 
 
 def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now: int) -> NodeDrift:
@@ -224,28 +225,30 @@ def awaits_turn(row: NodeDrift) -> bool:
     return row.state is Standing.PENDING and row.error is None
 
 
-def _with_waits(rows: dict[str, NodeDrift], known: Roll | None, digest: str | None) -> dict[str, NodeDrift]:
+def _with_waits(rows: dict[str, NodeDrift], roll: Roll | None, digest: str | None) -> dict[str, NodeDrift]:
     """Add the canary node to the reason of pending nodes, because their reports do not name it."""
-    if known is None or known.digest != digest or known.first is None or known.no_canary or known.failed:
+    if roll is None or roll.digest != digest:
         return rows
-    first = rows.get(known.first)
-    if first is not None and first.state in (Standing.APPLIED, Standing.DRIFTED):
+    if roll.first is None or roll.no_canary or roll.failed:
+        return rows  # no node waits for a canary node
+    canary = rows.get(roll.first)
+    if canary is not None and canary.state in (Standing.APPLIED, Standing.DRIFTED):
         return rows
-    waits = f"waits for the canary node {known.first}"
-    if first is None or first.state is Standing.UNKNOWN:
-        waits += ", which does not report; `pathfleet config apply --retry` lets another node try"
-    return {
-        name: replace(row, reason=waits) if awaits_turn(row) and name != known.first else row
-        for name, row in rows.items()
-    }
+    reason = f"waits for the canary node {roll.first}"
+    if canary is None or canary.state is Standing.UNKNOWN:
+        reason += ", which does not report; `pathfleet config apply --retry` lets another node try"
+    waiting = [node for node, row in rows.items() if awaits_turn(row) and node != roll.first]
+    return rows | {node: replace(rows[node], reason=reason) for node in waiting}
 
 
 def _with_differences(row: NodeDrift, compared: _Compared | str) -> NodeDrift:
+    """Add the comparison with the effective values to a row, or the reason why there is none."""
     if isinstance(compared, str):
         return replace(row, reason=row.reason or compared)
-    found, outranked = compared
-    kept = {f"multipath {each.wwid}" for each in row.kept}
-    found = [each for each in found if each.keyword != "alias" or each.section not in kept]
-    proven = any(difference.proven for difference in found) or any(each.is_total for each in outranked or ())
-    state = Standing.DRIFTED if proven and row.state is Standing.APPLIED else row.state
-    return replace(row, state=state, differences=found, outranked=outranked)
+    differences, outranked = compared
+    kept_aliases = {(f"multipath {kept.wwid}", "alias") for kept in row.kept}  # the row lists these already
+    differences = [value for value in differences if (value.section, value.keyword) not in kept_aliases]
+    has_unused_setting = any(setting.is_total for setting in outranked or ())
+    is_proven = has_unused_setting or any(value.proven for value in differences)
+    state = Standing.DRIFTED if is_proven and row.state is Standing.APPLIED else row.state
+    return replace(row, state=state, differences=differences, outranked=outranked)

@@ -246,10 +246,10 @@ async def _by_last_reports(store: Store, plan: Plan, silent: Collection[str]) ->
 
 def _map_names(values: Mapping[str, bytes]) -> dict[str, str]:
     """Return by WWID the names of a node's maps, from its last report and that of Proxmox VE."""
-    names = lun_list.map_names(values)
-    if proxmox := column.read(values).proxmox:
-        names |= {lun.wwid: lun.name or lun.wwid for lun in proxmox.luns if lun.paths_total and not lun.native}
-    return names
+    proxmox = column.read(values).proxmox
+    luns = proxmox.luns if proxmox else ()
+    mapped = [lun for lun in luns if lun.paths_total and not lun.native]
+    return lun_list.map_names(values) | {lun.wwid: lun.name or lun.wwid for lun in mapped}
 
 
 def _nodes_by_lun(setups: Mapping[str, Setup]) -> dict[str, set[str]]:

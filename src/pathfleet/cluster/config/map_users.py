@@ -129,12 +129,12 @@ async def _hidden_in_use(
     dangers = []
     names_by_doubt: dict[str, set[str]] = {}
     for (wwid, name), usage in (await _usages(store, nodes, hidden, by_name=False)).items():
-        users, doubts = usage.users, usage.doubts
-        if _TOO_MANY in (*usage.unread, *map(str, usage.silent.values())):
+        users = usage.users
+        doubts = usage.doubts
+        if _TOO_MANY in (*usage.unread, *map(str, usage.silent.values())):  # not queried, so the reports decide
             where = usage.target.nodes or ()
-            users = users or tuple(
-                f"node {node}: {user}" for node in where for user in reported[node].users_of([wwid])
-            )
+            if not users:
+                users = tuple(f"node {node}: {user}" for node in where for user in reported[node].users_of([wwid]))
             if all(reported[node].is_complete for node in where):
                 doubts = ()
         if users:

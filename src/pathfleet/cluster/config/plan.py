@@ -329,22 +329,22 @@ def _twins(before: Configuration, after: Configuration) -> Iterator[str]:
 def check(current: Current, known: Published) -> tuple[Diagnostic, ...]:
     """Return the findings in the overrides, with regard to the LUNs and the reports of the nodes."""
     configured = current.configuration
-    told: dict[str, str] = {}
-    for info in known.values():
-        told = {**(info.arrays if info else {}), **told}
-    of_luns = {wwid: arrays.array_of(wwid, told) for wwid in configured.wwids}
-    found = lint(
+    reported: dict[str, str] = {}
+    for info in filter(None, known.values()):
+        reported = {**info.arrays, **reported}
+    known_arrays = {wwid: array for wwid in configured.wwids if (array := arrays.array_of(wwid, reported))}
+    findings = lint(
         current.overrides,
         versions=sorted({version for version in _versions(known).values() if version}),
         allow_listed=tuple(configured.wwids),
         aliases=configured.aliases,
-        arrays={wwid: array for wwid, array in of_luns.items() if array},
+        arrays=known_arrays,
         has_defaults=current.proxmox_configures,
     )
-    if any(finding.severity == "error" for finding in found):
-        return found
+    if any(finding.severity == "error" for finding in findings):
+        return findings
     rejections = current.rejections()
-    return tuple(sorted((*found, *rejections), key=lambda finding: finding.line)) if rejections else found
+    return tuple(sorted((*findings, *rejections), key=lambda finding: finding.line)) if rejections else findings
 
 
 def _versions(known: Published) -> dict[str, str | None]:

@@ -129,11 +129,9 @@ class _ProxmoxWriter(Writer):
         def changes(wwid: str, name: str) -> bool:
             return old.get(wwid, {}).get(name) != new.get(wwid, {}).get(name)
 
-        return tuple(
-            rename
-            for rename in renames
-            if rename.node in silent or (changes(rename.wwid, "nodes") and not changes(rename.wwid, "alias"))
-        )
+        renamed = {rename.wwid for rename in renames}
+        moved = {wwid for wwid in renamed if changes(wwid, "nodes") and not changes(wwid, "alias")}
+        return tuple(rename for rename in renames if rename.node in silent or rename.wwid in moved)
 
     async def write(
         self,

@@ -33,19 +33,19 @@ async def resizing(store: Store, storages: Mapping[str, Storage], volume: str, s
     """Return the warnings against growing the logical volume `GROUP/NAME` to `size` bytes. Raises StoreError."""
     guests = await read(store)
     wanted = next(f"{size >> bits}{unit}" for bits, unit in _UNITS if not size % (1 << bits))
+    owners = of_volume(guests, storages, volume)
+    disks = [(owner.guest, disk) for owner in owners for disk in owner.disks]
     warnings = [
         f"this is {disk.place} of {guest.title}, which would not get the new space, not even from Proxmox VE"
         f" afterward. Instead, run `{_RESIZE[guest.kind]} {guest.number} {disk.place} {wanted}` on {guest.node}"
-        for each in of_volume(guests, storages, volume)
-        for guest in [each.guest]
-        for disk in each.disks
+        for guest, disk in disks
         if _RESIZABLE.fullmatch(disk.place) and not disk.source.startswith("/")
     ]
-    if not warnings:
+    if not warnings:  # Proxmox VE has no command that resizes it
         warnings = [
-            f"this volume belongs to {each}; Proxmox VE would not know its new size, and it cannot shrink again"
-            for each in of_volume(guests, storages, volume)
-            if not all(disk.place.startswith("unused") for disk in each.disks)
+            f"this volume belongs to {owner}; Proxmox VE would not know its new size, and it cannot shrink again"
+            for owner in owners
+            if not all(disk.place.startswith("unused") for disk in owner.disks)
         ]
     if guests.unread and not warnings:
         return (f"cannot check whether this is the disk of a guest: {_unread(guests)}",)

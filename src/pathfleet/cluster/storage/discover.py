@@ -106,9 +106,12 @@ async def _scan(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
 
 async def _renew_stale(view: live.Live, nodes: Nodes, scanned: Collection[str]) -> None:
     """Examine the nodes that report stale disks. The array may present their LUN again, and no event tells that."""
-    found = ((node, each.published.examination) for node, each in view.columns.items())
-    stale = [node for node, of in found if of and any(each.code == "stale-disks" for each in of.matches)]
-    if stale := [node for node in stale if node in scanned]:
+    stale = []
+    for node, column in view.columns.items():
+        examination = column.published.examination
+        if node in scanned and examination and any(match.code == "stale-disks" for match in examination.matches):
+            stale.append(node)
+    if stale:
         await asked(stale, nodes.facts)  # a node that fails examines itself later
         await asyncio.sleep(_PUBLISH_SECONDS)
 
@@ -146,7 +149,8 @@ def _mapped_neighbor(lun: SeenLun, scan: Discovered) -> SeenLun:
     if lun.hctl is None:
         return lun
     target = lun.hctl.rpartition(":")[0] + ":"
-    return next((other for other in scan.luns if other.has_map and (other.hctl or "").startswith(target)), lun)
+    neighbors = (other for other in scan.luns if other.hctl and other.hctl.startswith(target))
+    return next((neighbor for neighbor in neighbors if neighbor.has_map), lun)
 
 
 def _numbers(sightings: Iterable[SeenLun]) -> tuple[int, ...]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -157,31 +157,33 @@ def _merged(
     *,
     names: Mapping[str, str],
 ) -> list[LunSeen]:
+    """Return each LUN with its maps and disks on all nodes, the allowed ones first. None stands for unknown."""
     there: defaultdict[str, dict[str, LunThere]] = defaultdict(dict)
-    found: defaultdict[str, list[_Disks]] = defaultdict(list)
+    disks_by_lun: defaultdict[str, list[_Disks]] = defaultdict(list)
     for node in nodes:
-        reported, answer = maps.get(node, _NOTHING), disks.get(node)
-        for wwid in reported.wwids.union(answer or ()):
-            each = (answer or {}).get(wwid)
-            devices = None if answer is None else each.names if each else ()
+        reported = maps.get(node, _NOTHING)
+        reply = disks.get(node, {})
+        for wwid in reported.wwids.union(reply):
             has_map = wwid in reported.wwids or (False if reported.all else None)
-            there[wwid][node] = LunThere(has_map, devices, each.holds if each else ())
-            found[wwid] += [each] if each else []
-    elsewhere = {*storages, *there} - {*allowed}
-    return [
-        LunSeen(
-            wwid,
-            wwid in allowed,
-            allowed.get(wwid, {}).get("alias"),
-            max((each.size for each in found[wwid] if each.size is not None), default=None),
-            next((each.vendor for each in found[wwid] if each.vendor), None),
-            next((each.product for each in found[wwid] if each.product), None),
-            storages.get(wwid, []),
-            there[wwid],
-            names.get(wwid),
-        )
-        for wwid in (*allowed, *sorted(elsewhere))
-    ]
+            if own := reply.get(wwid):
+                there[wwid][node] = LunThere(has_map, own.names, own.holds)
+                disks_by_lun[wwid].append(own)
+            else:
+                there[wwid][node] = LunThere(has_map, () if node in disks else None, ())
+    luns = []
+    for wwid in (*allowed, *sorted({*storages, *there} - {*allowed})):
+        alias = allowed.get(wwid, {}).get("alias")
+        size, vendor, product = _size_and_model(disks_by_lun[wwid])
+        users = storages.get(wwid, [])
+        luns.append(LunSeen(wwid, wwid in allowed, alias, size, vendor, product, users, there[wwid], names.get(wwid)))
+    return luns
+
+
+def _size_and_model(disks: Sequence[Disk | _Disks]) -> tuple[int | None, str | None, str | None]:
+    """Return the largest size of a LUN's disks, and the first vendor and product that they report."""
+    size = max((disk.size for disk in disks if disk.size is not None), default=None)
+    vendor = next((disk.vendor for disk in disks if disk.vendor), None)
+    return size, vendor, next((disk.product for disk in disks if disk.product), None)
 
 
 def _by_wwid(answer: tuple[Disk, ...]) -> dict[str, _Disks]:
@@ -194,15 +196,13 @@ def _by_wwid(answer: tuple[Disk, ...]) -> dict[str, _Disks]:
 
 
 def _disks(disks: list[Disk]) -> _Disks:
-    holds = tuple(dict.fromkeys(each for disk in disks for each in _holds(disk)))
-    more = len(holds) - _HOLDS_LIMIT
-    return _Disks(
-        tuple(shortened(disk.device, 40) for disk in disks),
-        (*(shortened(each, 128) for each in holds[:_HOLDS_LIMIT]), *([f"{more} more"] if more > 0 else [])),
-        max((disk.size for disk in disks if disk.size is not None), default=None),
-        next((shortened(disk.vendor, 40) for disk in disks if disk.vendor), None),
-        next((shortened(disk.product, 40) for disk in disks if disk.product), None),
-    )
+    holds = [*dict.fromkeys(held for disk in disks for held in _holds(disk))]
+    shown = [shortened(held, 128) for held in holds[:_HOLDS_LIMIT]]
+    if len(holds) > _HOLDS_LIMIT:
+        shown.append(f"{len(holds) - _HOLDS_LIMIT} more")
+    size, vendor, product = _size_and_model(disks)
+    names = tuple(shortened(disk.device, 40) for disk in disks)
+    return _Disks(names, tuple(shown), size, vendor and shortened(vendor, 40), product and shortened(product, 40))
 
 
 def _holds(disk: Disk) -> Iterator[str]:

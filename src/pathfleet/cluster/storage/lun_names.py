@@ -66,7 +66,7 @@ async def known_names(store: Store) -> list[tuple[str, str | None]]:
 
 async def title(store: Store, wwid: str) -> str:
     """Return a LUN as `NAME (WWID)`, or as its WWID if it has no name. Raises StoreError."""
-    names = sorted({name for known, name in await known_names(store) if known == wwid and name and name != wwid})
+    names = sorted({name for known, name in await known_names(store) if known == wwid and name} - {wwid})
     return f"{', '.join(names[:3])} ({wwid})" if names else wwid
 
 

@@ -27,22 +27,26 @@ def above_devices(text: str, changes: Mapping[str, str], delete: Collection[str]
 def with_properties(text: str, name: str, changes: Mapping[str, str], delete: Collection[str] = ()) -> str:
     """Return the text with changed properties in the section of that name, and without it if it becomes empty."""
     sections = [section for section in syntax.parse(text).sections if section.name == name]
-    keywords = {BY_NAME[each].keyword for each in (*changes, *delete)}
+    keywords = {BY_NAME[changed].keyword for changed in (*changes, *delete)}
     old = [entry for section in sections for entry in section.assignments if entry.keyword in keywords]
-    wanted = {BY_NAME[each].keyword: value for each, value in changes.items()}
+    wanted = {BY_NAME[changed].keyword: value for changed, value in changes.items()}
     if {entry.keyword: entry.value for entry in old} == wanted:
         return text
     gone = {entry.line for entry in old}
     lines = [line for number, line in enumerate(text.split("\n"), start=1) if number not in gone]
     added = [f"\t{keyword} {_value(value)}" for keyword, value in wanted.items()]
+    return "\n".join(_with_lines_in_section(lines, name, added))
+
+
+def _with_lines_in_section(lines: list[str], name: str, added: list[str]) -> list[str]:
+    """Add lines to the last section of a name, or to a new one. Remove that section if it stays empty."""
     heads = [at for at, line in enumerate(lines) if line.partition("#")[0].replace("{", " {").split() == [name, "{"]]
-    if heads and added:
-        lines[heads[-1] + 1 : heads[-1] + 1] = added
-    elif added:
-        lines = [f"{name} {{", *added, "}", *lines]
-    elif heads and [line.strip() for line in lines[heads[-1] + 1 : heads[-1] + 2]] == ["}"]:
-        del lines[heads[-1] : heads[-1] + 2]
-    return "\n".join(lines)
+    if not heads:
+        return [f"{name} {{", *added, "}", *lines] if added else lines
+    body = heads[-1] + 1
+    if not added and body < len(lines) and lines[body].strip() == "}":
+        return lines[: body - 1] + lines[body + 1 :]
+    return [*lines[:body], *added, *lines[body:]]
 
 
 def _value(value: str) -> str:

@@ -108,16 +108,12 @@ def of(
     kept_before = map_names.after(setup.names, before.drop_ins, confirmed=confirmed).kept
     renames = [kept for kept in names.kept if kept not in kept_before or kept.wwid == naming]
     new = _value_effects(setup, before, after, _UNSET)
+    effects = *_newly_pinned(setup, names), *new.effects, *_lun_effects(setup, before, after)
     hidden = _hidden_by_allowlist(setup, before, after, setup.owned)
     hidden |= _hidden_by_blacklist(setup, before, after, DropIns()) | hiding.by_new_wwids(new.values)
     return replace(
         new,
-        effects=(
-            *_newly_pinned(setup, names),
-            *new.effects,
-            *_lun_effects(setup, before, after),
-            *_left_out(setup, before, after),
-        ),
+        effects=(*effects, *_left_out(setup, before, after)),
         renames=tuple(rename for rename in renames if rename.taken is None),
         taken=tuple(rename for rename in renames if rename.taken),
         outranked=_outranked(setup, before, after),

@@ -105,11 +105,8 @@ class _BlacklistChange:
 
     def entries_to_check(self) -> tuple[Entry, ...]:
         """Return the entries that can hide a running map, and all exceptions. The maps have passed the others."""
-        entries = tuple(
-            entry
-            for entry in self._places
-            if entry.is_exception or entry.keyword in self._exposed or entry not in self._running
-        )
+        harmless = {entry for entry in self._running if not entry.is_exception and entry.keyword not in self._exposed}
+        entries = tuple(entry for entry in self._places if entry not in harmless)
         # an exception by property hides each disk that matches none, so the first or a lost one can hide more
         needs_property = any(entry.keyword == "property" and entry.is_exception for entry in entries)
         needed_property = any(entry.keyword == "property" for entry in self._old_exceptions)
@@ -176,7 +173,7 @@ def why_no_map(settings: Choice, disks: Sequence[Candidate]) -> str:
 
     reasons_by_disk = [[*sure_reasons(obstacles)] for obstacles in settings.obstacles(disks)]
     if not all(reasons_by_disk):
-        return ""  # one disk is enough for a map
+        return ""  # a disk without a sure obstacle may get a map
     users = sure_reasons(Choice({}).obstacles(disks)[0])  # without the blacklist, a user still keeps the map away
     return ", and ".join(dict.fromkeys(chain(*reasons_by_disk, users)))
 

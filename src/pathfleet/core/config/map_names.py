@@ -55,17 +55,19 @@ def after(seen: Seen, drop_ins: DropIns, *, confirmed: Renames | None = None, go
     kept: list[Kept] = []
     renamed: dict[str, tuple[str, str]] = {}
     for wwid in dict.fromkeys((*before, *aliases)):
-        was, alias = before.get(wwid), aliases.get(wwid)
+        was = before.get(wwid)
+        alias = aliases.get(wwid)
         possible = then(wwid)
         if possible == {was}:
             continue
-        taken = owners.get(alias) if alias is not None else None
-        taken = None if taken == wwid else taken
-        if taken is None and possible == {alias} and (was is None or (confirmed or {}).get(wwid) == (was, alias)):
-            renamed |= {} if was is None or alias is None else {wwid: (was, alias)}
-            continue
-        if was is None and taken is None:
-            continue  # a local file names the new map
+        owner = owners.get(alias) if alias is not None else None
+        taken = None if owner == wwid else owner
+        if taken is None:
+            if was is None:
+                continue  # a new map has no name to lose
+            if possible == {alias} and confirmed and confirmed.get(wwid) == (was, alias):
+                renamed[wwid] = confirmed[wwid]
+                continue
         pins[wwid] = was or wwid
         if alias is not None:
             kept.append(Kept(wwid, pins[wwid], alias, taken))
@@ -152,5 +154,5 @@ def _possible(found: Settings, bindings: Mapping[str, str]) -> Callable[[str], s
     return names
 
 
-def _aliases(found: Settings) -> dict[str, str]:
-    return {key[1]: value for key, value in found.items() if key[0] == "multipaths" and key[-1] == "alias" and value}
+def _aliases(settings: Settings) -> dict[str, str]:
+    return {key[1]: name for key, name in settings.items() if (key[0], key[-1]) == ("multipaths", "alias") and name}

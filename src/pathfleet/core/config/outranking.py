@@ -74,30 +74,38 @@ def of_node(layers: Layers, luns: Collection[MappedLun]) -> Iterator[Outranked]:
 def _outranked(
     layers: Layers, keys: Iterable[tuple[str, ...]], luns: Collection[MappedLun], *, is_change: bool
 ) -> Iterator[Outranked]:
-    resolver, by_wwid = Resolver(layers.effective), {lun.wwid: lun for lun in luns}
+    """Yield each cause that outranks one of these settings of the cluster, with the maps that it affects."""
+    resolver = Resolver(layers.effective)
+    by_wwid = {lun.wwid: lun for lun in luns}
     for key in keys:
-        keyword, wanted = key[-1], layers.cluster[key]
-        if keyword in _ELSEWHERE or places_of(keyword) == (DEFAULTS,):
+        if key[-1] in _ELSEWHERE or places_of(key[-1]) == (DEFAULTS,):
             continue
         near = filter(None, [by_wwid.get(key[1])]) if key[0] == "multipaths" else luns
         meant = [lun for lun in near if applies(key, lun.wwid, lun.model)]
         names: dict[Outranked, list[str]] = {}
         for lun in meant:
-            choice = resolver.choose(lun.wwid, lun.model, keyword)
-            if choice.key is None or choice.key[-1] != keyword:
-                continue  # multipathd does not support it, or has not read it
-            winner = choice.key if choice.value != wanted else choice.rival
-            if winner is None:
-                found = by_detection(resolver, lun, keyword, wanted) if is_change else None
-            elif is_change or (winner[0] == "devices" and winner not in layers.cluster):
-                value, command = layers.effective[winner], _command(key, winner, layers)
-                found = Outranked(keyword, wanted, value, _source(winner, layers), (), command, choice.is_sure)
-            else:
-                continue
-            if found is not None:
-                names.setdefault(found, []).append(lun.name)
-        is_total = sum(len(maps) for found, maps in names.items() if found.is_sure) == len(meant)
-        yield from (replace(found, luns=tuple(sorted(maps)), is_total=is_total) for found, maps in names.items())
+            if cause := _cause(layers, resolver, key, lun, is_change=is_change):
+                names.setdefault(cause, []).append(lun.name)
+        is_total = sum(len(maps) for cause, maps in names.items() if cause.is_sure) == len(meant)
+        yield from (replace(cause, luns=tuple(sorted(maps)), is_total=is_total) for cause, maps in names.items())
+
+
+def _cause(
+    layers: Layers, resolver: Resolver, key: tuple[str, ...], lun: MappedLun, *, is_change: bool
+) -> Outranked | None:
+    """Return what outranks a setting of the cluster on one LUN, None if nothing does."""
+    keyword = key[-1]
+    wanted = layers.cluster[key]
+    choice = resolver.choose(lun.wwid, lun.model, keyword)
+    if choice.key is None or choice.key[-1] != keyword:
+        return None  # multipathd does not support it, or has not read it
+    winner = choice.key if choice.value != wanted else choice.rival
+    if winner is None:
+        return by_detection(resolver, lun, keyword, wanted) if is_change else None
+    if not is_change and (winner[0] != "devices" or winner in layers.cluster):
+        return None  # only built-in and local device entries count, see `of_node`
+    command = _command(key, winner, layers)
+    return Outranked(keyword, wanted, layers.effective[winner], _source(winner, layers), (), command, choice.is_sure)
 
 
 def by_detection(resolver: Resolver, lun: MappedLun, keyword: str, wanted: str) -> Outranked | None:

@@ -122,9 +122,8 @@ class Choice:
             if (key[0], False) in self._lists:
                 if key not in self._hits:
                     self._hits[key] = tuple(self._blacklisted(*key))
-                yield from (
-                    hit for hit in self._hits[key] if hit.is_sure or not (disk.is_path and hit.entry in self._passed)
-                )
+                passed = self._passed if disk.is_path else ()
+                yield from (hit for hit in self._hits[key] if hit.is_sure or hit.entry not in passed)
         if disk.protocol == "scsi:usb" and not self._allows_usb:
             yield Obstacle("usb")
         if disk.is_offline:

@@ -414,7 +414,8 @@ def _back(
     changed = [name for name in _changed(old, new) if now.get(name) != old.get(name)]
     if again := [name for name in changed if now.get(name) != new.get(name)]:
         raise _changed_again(f"{again[0]} of {where}")
-    return {name: old[name] for name in changed if name in old}, [name for name in changed if name not in old]
+    to_set = {name: old[name] for name in changed if name in old}
+    return to_set, [name for name in changed if name not in old]
 
 
 def _changed(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:

@@ -111,11 +111,10 @@ class Storage(Struct, frozen=True):
     @property
     def public(self) -> dict[str, str]:
         """The properties that outputs can show."""
-        return {
-            key: value
-            for key, value in self.properties.items()
-            if key in _COMMON or not (self.is_plugin or _SECRET.search(value if key == "options" else key))
-        }
+        if self.is_plugin:  # any of its own properties may be a secret
+            return {key: value for key, value in self.properties.items() if key in _COMMON}
+        secrets = {key for key, value in self.properties.items() if _SECRET.search(value if key == "options" else key)}
+        return {key: value for key, value in self.properties.items() if key in _COMMON or key not in secrets}
 
     def serves(self, node: str) -> bool:
         """Return whether it is enabled for a node."""

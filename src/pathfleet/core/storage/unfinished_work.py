@@ -148,6 +148,7 @@ def is_running(run: Run, now: int) -> bool:
 
 def abandoned(runs: Collection[Run], now: int, *, can_renew: bool = True) -> list[Run]:
     """Return the last run of each work that no process continues. `can_renew`: the store accepts writes."""
-    running = [run for run in runs if is_running(run, now) or not (run.stopped or can_renew)]
+    may_be_alive = () if can_renew else [run for run in runs if not run.stopped]  # their age proves nothing
+    running = [run for run in runs if is_running(run, now) or run in may_be_alive]
     left = (run for run in runs if not any(other.work.includes(run.work) for other in running))
     return [*{run.work.key: run for run in left}.values()]

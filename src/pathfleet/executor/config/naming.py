@@ -79,11 +79,14 @@ class Naming:
 
     def kept(self) -> tuple[Kept, ...]:
         """Return the maps whose names differ from the configuration in the drop-ins."""
-        found = self._files.on_disk()
-        aliases = map_names.given(found) if found.names else {}
-        pins, maps = map_names.pinned(found.names), self._sysfs.multipath_maps() if found.names else None
-        # a LUN of other nodes is pinned to its WWID if its alias is taken here, but it has no map to rename
-        pins = {wwid: name for wwid, name in pins.items() if name != wwid or maps is None or wwid in maps}
+        drop_ins = self._files.on_disk()
+        if not drop_ins.names:
+            return ()
+        aliases = map_names.given(drop_ins)
+        pins = map_names.pinned(drop_ins.names)
+        if (maps := self._sysfs.multipath_maps()) is not None:
+            # a LUN of other nodes is pinned to its WWID if its alias is taken here, but it has no map to rename
+            pins = {wwid: name for wwid, name in pins.items() if name != wwid or wwid in maps}
         return tuple(Kept(wwid, name, aliases[wwid]) for wwid, name in pins.items() if aliases.get(wwid, name) != name)
 
 

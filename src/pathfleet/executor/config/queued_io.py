@@ -135,7 +135,8 @@ def _repairable(maps: Collection[Map], sysfs: Sysfs, seen: Seen, undone: str) ->
     tried = merged((*seen.earlier, *seen.later, undone))
     restored = merged((*seen.earlier, *seen.later, seen.ours.baseline, seen.ours.overrides))
     can_fail_paths = any(key[-1] in _PATH_KEYWORDS for key, _ in tried.items() ^ restored.items())
-    suspects = (map_ for map_ in maps if can_fail_paths or not any(group.paths for group in map_.path_groups))
+    without_paths = (map_ for map_ in maps if not any(group.paths for group in map_.path_groups))
+    suspects = maps if can_fail_paths else without_paths
     return {map_.uuid for map_ in suspects if waiting_io.has_running_disk(sysfs.map_slaves(map_.sysfs) or (), sysfs)}
 
 

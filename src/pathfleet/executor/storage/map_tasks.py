@@ -69,6 +69,15 @@ def _usable_paths(map_: Map) -> list[str]:
     return [path.dev for group in map_.path_groups for path in group.paths if usable(path)]
 
 
+async def _error_text(subject: str, call: Callable[[], None], seconds: float) -> str | None:
+    """Make a call that can block in the kernel. Return why it failed or took too long, None if it worked."""
+    try:
+        await waited(subject, call, seconds=seconds)
+    except PathfleetError as error:
+        return str(error)
+    return None
+
+
 class MapWork:
     """Runs tasks on maps. A task that raises PathfleetError lost no data."""
 
@@ -84,7 +93,7 @@ class MapWork:
         self._multipathd = multipathd
         self._lun = lun or Lun()
         self._lvm = lvm or LVM()
-        self._run = run
+        self._dmsetup = partial(run_tool, run, "dmsetup", seconds=_LOOK_SECONDS)
         self._settle_seconds = settle_seconds
         self._flushed: dict[str, frozenset[tuple[str, str | None]]] = {}
 
@@ -141,6 +150,7 @@ class MapWork:
                 await waited(f"LUN {map_.uuid}", partial(self._refuse_stray, device, map_.uuid), seconds=_ASK_SECONDS)
 
     def _refuse_stray(self, device: str, wwid: str) -> None:
+        """Raise Refused if a path names another LUN in reply to INQUIRY, or works but has stopped naming one."""
         answer = self._lun.leads_to(device, wwid)
         if answer not in (None, wwid):
             raise Refused(f"path {device} of LUN {wwid} leads to LUN {answer}; run `pathfleet doctor`")
@@ -282,7 +292,7 @@ class MapWork:
         """
         if program.is_blocked("dmsetup"):
             raise CannotTell("cannot count the paths of maps; an earlier dmsetup still waits for a device")
-        status = await run_tool(self._run, "dmsetup", "status", *dmstatus.ONLY_MAPS, seconds=_LOOK_SECONDS)
+        status = await self._dmsetup("status", *dmstatus.ONLY_MAPS)
         if status.code != 0:
             raise CannotTell(f"cannot count the paths of maps; dmsetup printed {status.said}")
         paths_by_name = dmstatus.parse(status.out)
@@ -295,17 +305,14 @@ class MapWork:
 
     async def open_counts(self) -> dict[str, int]:
         """Return how often each `dm-N` is open. Raises CannotTell."""
-        seen = await run_tool(
-            self._run, "dmsetup", "info", "--columns", "--noheadings", "--separator", ":", "-o", "minor,open",
-            seconds=_LOOK_SECONDS,
-        )  # fmt: skip
+        seen = await self._dmsetup("info", "--columns", "--noheadings", "--separator", ":", "-o", "minor,open")
         if seen.code != 0:
             raise CannotTell(f"cannot check which maps are open; dmsetup printed {seen.said}")
         return {f"dm-{minor}": int(count) for minor, count in re.findall(r"([0-9]+): *([0-9]+)", seen.out)}
 
     async def linear_tables(self) -> str:
         """Return where volumes and partitions lie. Unlike a status, a table waits for no I/O. Raises CannotTell."""
-        tables = await run_tool(self._run, "dmsetup", "table", "--target", "linear", seconds=_LOOK_SECONDS)
+        tables = await self._dmsetup("table", "--target", "linear")
         if tables.code != 0 and not tables.out:  # if a device vanishes meanwhile, it fails but prints all others
             raise CannotTell(f"cannot read the tables of volumes; dmsetup printed {tables.said}")
         return tables.out
@@ -313,9 +320,7 @@ class MapWork:
     async def has_pool_space(self, number: str) -> bool:
         """Return whether a thin pool has a free block. With `--noflush`, it commits nothing. Raises CannotTell."""
         major, _, minor = number.partition(":")
-        status = await run_tool(
-            self._run, "dmsetup", "status", "--noflush", "-j", major, "-m", minor, seconds=_LOOK_SECONDS
-        )
+        status = await self._dmsetup("status", "--noflush", "-j", major, "-m", minor)
         blocks = re.search(r" thin-pool \d+ \d+/\d+ (?P<used>\d+)/(?P<total>\d+) ", status.out)
         if blocks is None:
             raise CannotTell(f"cannot read the space of the thin pool {number}; dmsetup printed {status.said}")
@@ -335,11 +340,9 @@ class MapWork:
         return await asyncio.to_thread(find)
 
     async def _open_count(self, device: str) -> int:
+        """Return how often one `dm-N` is open. Raises CannotTell."""
         major, minor = await asyncio.to_thread(self._lun.number, device)
-        seen = await run_tool(
-            self._run, "dmsetup", "info", "--columns", "--noheadings", "-o", "open", "-j", major, "-m", minor,
-            seconds=_LOOK_SECONDS,
-        )  # fmt: skip
+        seen = await self._dmsetup("info", "--columns", "--noheadings", "-o", "open", "-j", major, "-m", minor)
         count = seen.out.strip()
         if seen.code != 0 or not count.isdigit():
             raise CannotTell(f"cannot check whether {device} is open; dmsetup printed {seen.said}")
@@ -364,15 +367,8 @@ class MapWork:
         if dry_run:
             return Discovered(names)
         before = await asyncio.to_thread(self._lun.disks)
-
-        async def scan(name: str) -> str | None:
-            try:
-                await waited(f"adapter {name}", lambda: self._lun.scan(name), seconds=_DISCOVER_SECONDS)
-            except PathfleetError as error:
-                return str(error)
-            return None
-
-        remarks = await asyncio.gather(*map(scan, adapters))
+        scans = (_error_text(f"adapter {name}", partial(self._lun.scan, name), _DISCOVER_SECONDS) for name in adapters)
+        remarks = await asyncio.gather(*scans)
         if controllers:
             await asyncio.sleep(_NVME_SCAN_SECONDS)
         return Discovered(names, await asyncio.to_thread(self._luns_after_scan, before), tuple(filter(None, remarks)))
@@ -414,11 +410,7 @@ class MapWork:
 
         async def rescan(name: str) -> str | None:
             async with at_once:
-                try:
-                    await waited(f"LUN {wwid}", lambda: self._lun.rescan(name), seconds=_RESCAN_SECONDS)
-                except PathfleetError as error:
-                    return str(error)
-            return None
+                return await _error_text(f"LUN {wwid}", partial(self._lun.rescan, name), _RESCAN_SECONDS)
 
         return tuple(filter(None, await asyncio.gather(*map(rescan, names))))
 
@@ -490,7 +482,7 @@ class MapWork:
         known = await asyncio.to_thread(self._lun.paths_of, wwid)
         gone, remarks = [], []
         for path in {path.device: path for path in (*named, *known)}.values():
-            remark = await waited(f"LUN {wwid}", partial(self._delete, path, wwid), seconds=_DELETE_SECONDS)
+            remark = await waited(f"LUN {wwid}", partial(self._delete_path, path, wwid), seconds=_DELETE_SECONDS)
             if remark is None:
                 gone.append(path)
             else:
@@ -499,9 +491,9 @@ class MapWork:
         self._flushed.pop(wwid, None)
         return Paths(tuple(gone), tuple(remarks))
 
-    def _delete(self, path: PathSeen, wwid: str) -> str | None:
-        seen = (path.device, path.hctl) in self._flushed.get(wwid, ())
-        return self._lun.delete(path, wwid, seen=seen)
+    def _delete_path(self, path: PathSeen, wwid: str) -> str | None:
+        was_in_flushed_map = (path.device, path.hctl) in self._flushed.get(wwid, ())
+        return self._lun.delete(path, wwid, seen=was_in_flushed_map)
 
     async def wait_for(self, wwid: str, seconds: float) -> MapUse:
         """Wait for a map with a usable path and its link in /dev/disk/by-id."""

@@ -128,14 +128,9 @@ async def token(
         if client is None:
             client = sum(peer not in member.peers for member in members) >= VOTERS
         # a client need not wait for a member that joins
-        rivals = tuple(each for each in members if not client or each.name == node or peer in each.peers)
-        replaced = _replaced(rivals, node, peer)
-        changes = [f"create a token with which {node} joins as a {'client' if client else 'member'}"]
-        if replaced:
-            changes.append("revoke its earlier token")
-        if not client:
-            changes.append(USE_IT)
-        if not consent.allows(ChangePlan(changes=tuple(changes))):
+        alike = tuple(member for member in members if member.name == node or peer in member.peers)
+        replaced = _replaced(alike if client else tuple(members), node, peer)
+        if not consent.allows(_token_plan(node, is_client=client, revokes=replaced is not None)):
             return None
         progress(f"creating a certificate for {node} at {address}")
         pair = await machine.authority.sign(node, address)
@@ -156,6 +151,13 @@ async def token(
             certificate=pair.certificate,
             key=pair.key,
         )
+
+
+def _token_plan(node: str, *, is_client: bool, revokes: bool) -> ChangePlan:
+    changes = [f"create a token with which {node} joins as a {'client' if is_client else 'member'}"]
+    if revokes:
+        changes.append("revoke its earlier token")
+    return ChangePlan(changes=tuple(changes) if is_client else (*changes, USE_IT))
 
 
 async def join(machine: Machine, node: str, given: Token, progress: Progress, consent: Consent) -> Record | None:
@@ -276,7 +278,7 @@ async def members(machine: Machine) -> list[MemberStatus]:
         MemberStatus(
             name=member.name or None,
             ident=member.ident,
-            state="unstarted" if not member.name else "learner" if member.learner else "started",
+            state=member.state,
             leader=conditions[member.ident].leader,
             healthy=conditions[member.ident].healthy,
             peer_urls=member.peers,

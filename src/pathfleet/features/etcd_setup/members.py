@@ -49,6 +49,13 @@ class Member(Struct, frozen=True):
         return next((url.removeprefix("https://").rstrip("/") for url in self.clients), None)
 
     @property
+    def state(self) -> str:
+        """`unstarted`, `learner` or `started`."""
+        if not self.name:
+            return "unstarted"
+        return "learner" if self.learner else "started"
+
+    @property
     def label(self) -> str:
         """Its name, or its URL before it starts."""
         return self.name or " ".join(self.peers) or self.ident

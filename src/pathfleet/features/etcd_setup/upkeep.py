@@ -156,32 +156,36 @@ class Upkeep:
                 self._has_told = not await self._values.write(etcd.KEY, content) or content is not None
 
     async def _make_room(self, admin: Admin, servers: Sequence[Server], quota: int, record: Record) -> None:
-        leader, alarms = next((each for each in servers if each.leads), None), upkeep.alarms(servers)
+        """Compact the history, defragment this member in its turn, and end the alarm once there is room."""
+        alarms = upkeep.alarms(servers)
         if upkeep.CORRUPT in alarms:
             return
-        is_leader, now = leader is not None and leader.ident == record.ident, time.monotonic()
-        latest = max((each.revision for each in servers), default=0)  # a busy leader may not answer
+        leader = next((server for server in servers if server.leads), None)
+        is_leader = leader is not None and leader.ident == record.ident
+        now = time.monotonic()
+        latest = max((server.revision for server in servers), default=0)  # a busy leader may not answer
         self._revisions.append((now, latest))
         if not alarms:
             self._done.clear()
             self._turn = None
-            if upkeep.needs_compaction(servers, quota, is_leader=is_leader):
-                kept = _KEPT_SECONDS * (_WITH_ROOM if upkeep.has_room(servers, quota) else 1)
-                old = (revision for then, revision in self._revisions if now - then >= kept)
-                await self._compact(admin, max(old, default=0))
+            await self._compact(admin, servers, quota, is_leader=is_leader)
         if leader is None or record.is_client:
             return
         due = upkeep.to_defragment(servers, quota, self._done)
         is_late = bool(alarms) and self._waited_for(due.ident if due else None) > _TURN_SECONDS
+        # the leader ends the alarm after the last turn, and any member does if a turn takes too long
         if (is_late or (is_leader and due is None)) and upkeep.can_disarm(servers, quota):
             await admin.disarm()
             log.warning("etcd-alarm-ended alarm=%s size=%s", upkeep.NOSPACE, leader.size)
-        elif due and due.ident == record.ident and now - self._failed_at > _FAILED_SECONDS:
+        elif due is None:
+            return
+        elif due.ident != record.ident:
+            if is_late:  # its file may have stayed large
+                self._done.add(due.ident)
+        elif now - self._failed_at > _FAILED_SECONDS:
             # The copy would keep the old values that this member has not dropped yet. Revision 1 drops no others.
             await admin.compact(latest if alarms else 1, waits=True, only=due.endpoint)
             await self._defragment(admin, record, quota)
-        elif due and due.ident != record.ident and is_late:  # its file may have stayed large
-            self._done.add(due.ident)
 
     def _waited_for(self, ident: str | None) -> float:
         """Note whose turn it is, and return for how many seconds it has been."""
@@ -189,7 +193,13 @@ class Upkeep:
             self._turn = ident, time.monotonic()
         return time.monotonic() - self._turn[1]
 
-    async def _compact(self, admin: Admin, revision: int) -> None:
+    async def _compact(self, admin: Admin, servers: Sequence[Server], quota: int, *, is_leader: bool) -> None:
+        """Drop the history that watches no longer need, if that is due."""
+        if not upkeep.needs_compaction(servers, quota, is_leader=is_leader):
+            return
+        now, _ = self._revisions[-1]
+        kept_seconds = _KEPT_SECONDS * (_WITH_ROOM if upkeep.has_room(servers, quota) else 1)
+        revision = max((seen for then, seen in self._revisions if now - then >= kept_seconds), default=0)
         if revision > self._compacted:
             log.debug("etcd-compacts revision=%s", revision)
             await admin.compact(revision)

@@ -24,18 +24,13 @@ def lines(seen: Seen, ours: DropIns, version: str | None) -> list[str]:
     """Return a sentence for each such line of the local files, if multipathd reads them with these drop-ins."""
     release = releases([version or ""])[0]
     local = [(name, reading.of_file(text)) for name, text in seen.files]
-    found = [
-        # multipathd survives an invalid pattern in a drop-in
-        *(f"{name}, {each}" for name, tree in local[:1] if _is_main(name) for each in _patterns(tree))
-    ]
+    # multipathd survives an invalid pattern in a drop-in
+    found = [f"{name}, {pattern}" for name, tree in local[:1] if _is_main(name) for pattern in _patterns(tree)]
     if release is not None and release <= _CRASHES_WITHOUT_WWID:
-        found += [
-            f"{name}, line {lun.line}: a multipath section without a wwid stops multipathd"
-            for name, tree in local
-            for section in _sections(tree, "multipaths")
-            for lun in section.sections
-            if lun.value("wwid") is None
-        ]
+        for name, tree in local:
+            luns = (lun for section in _sections(tree, "multipaths") for lun in section.sections)
+            numbers = (lun.line for lun in luns if lun.value("wwid") is None)
+            found += (f"{name}, line {line}: a multipath section without a wwid stops multipathd" for line in numbers)
     if release is None or release >= _DIVIDES:
         between = [("", _drop_in(text or "")) for text in (ours.baseline, ours.overrides)]
         found += _interval([*local[: len(seen.earlier)], *between, *local[len(seen.earlier) :]])
@@ -66,14 +61,12 @@ def _patterns(tree: Tree) -> Iterator[str]:
 
 def _interval(files: list[tuple[str, Tree]]) -> Iterator[str]:
     """Yield the last polling interval if it is fatal and a local file has it. Drop-ins of pathfleet have no name."""
-    given = [
-        (name, entry)
-        for name, tree in files
-        for section in _sections(tree, "defaults")
-        for entry in section.assignments
-        if entry.keyword == "polling_interval"
-    ]
-    for name, entry in given[-1:]:
+    given: list[tuple[str, Assignment]] = []
+    for name, tree in files:
+        for section in _sections(tree, "defaults"):
+            given += ((name, entry) for entry in section.assignments if entry.keyword == "polling_interval")
+    if given:
+        name, entry = given[-1]
         number = re.fullmatch(r"\s*\+?([0-9]+)\s*", entry.value)
         if name and not (number and number[1].strip("0")):
             yield f"{name}, line {entry.line}: {_shown(entry)} {'stops' if number else 'hangs'} multipathd"
