@@ -51,9 +51,10 @@ def decide(
         question = "Write this and rename the maps?" if plan.changes else "Rename these maps?"
     elif notes.question or harm.disturbs or _must_ask(plan, review):
         question = "Write this for the whole cluster?"
-    kept_names = () if renames else _names_kept_by_import(plan, review)
+    summary = [f"cluster: {record.summary(plan.before.files, plan.after.files)}"] if plan.changes else []
+    kept_names = _names_kept_by_import(review) if plan.is_import and not renames else ()
     return ChangePlan(
-        changes=(*_summary(plan), *review.sentences, *renaming(renames), *kept_names, *notes.changes),
+        changes=(*summary, *review.sentences, *renaming(renames), *kept_names, *notes.changes),
         affected=harm.affected,
         warnings=(*(warning for warning in warnings if warning not in objections), *review.unknown_nodes),
         dangers=dangers,
@@ -72,24 +73,18 @@ def _losses(review: Review) -> Iterator[str]:
 
 
 def _why_no_change(review: Review) -> str:
-    if review.renames:
+    if review.renames:  # they are possible, but none was chosen
         return "the configuration has this alias, and no new name of a map is confirmed"
     return "the cluster configuration is already like this"
 
 
-def _summary(plan: Plan) -> Iterator[str]:
-    if plan.changes:
-        yield f"cluster: {record.summary(plan.before.files, plan.after.files)}"
-
-
-def _names_kept_by_import(plan: Plan, review: Review) -> Iterator[str]:
+def _names_kept_by_import(review: Review) -> Iterator[str]:
     """Yield a sentence for each map that an import renames only if the admin confirms that."""
-    if plan.is_import:
-        nodes_by_names: dict[tuple[str, str], list[str]] = {}
-        for rename in review.renames:
-            nodes_by_names.setdefault((rename.before, rename.after), []).append(rename.node)
-        for (before, after), nodes in nodes_by_names.items():
-            yield f"{named(nodes)}: map {before} keeps its name, unless you confirm the name {after}"
+    nodes_by_names: dict[tuple[str, str], list[str]] = {}
+    for rename in review.renames:
+        nodes_by_names.setdefault((rename.before, rename.after), []).append(rename.node)
+    for (before, after), nodes in nodes_by_names.items():
+        yield f"{named(nodes)}: map {before} keeps its name, unless you confirm the name {after}"
 
 
 def _must_ask(plan: Plan, review: Review) -> bool:

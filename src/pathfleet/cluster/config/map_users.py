@@ -119,7 +119,8 @@ class _Reported(Struct, frozen=True):
     def users_of(self, wwids: Collection[str]) -> list[str]:
         """Return the guests and mounts on some LUNs, or else the volume groups."""
         users = [user for user in self.users if not user.luns.isdisjoint(wwids)]
-        return [title(user) for user in users if user.kind != GROUP] or [title(user) for user in users]
+        guests_and_mounts = [user for user in users if user.kind != GROUP]
+        return [title(user) for user in guests_and_mounts or users]
 
 
 async def _hidden_in_use(

@@ -89,7 +89,7 @@ async def _query_nodes(
 ) -> Usage:
     """Return the replies of the nodes `where` about a target. Those that were `unreachable` are not tried again."""
     silent = {node: unreachable[node] for node in where if node in unreachable}
-    replies = []
+    replies: list[Mapping[str, MapUse]] = []
     for wwid in target.luns:
         uses, errors = await ask(nodes, (node for node in where if node not in silent), Holders(wwid))
         silent |= errors

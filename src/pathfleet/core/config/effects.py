@@ -111,15 +111,10 @@ def of(
     effects = *_newly_pinned(setup, names), *new.effects, *_lun_effects(setup, before, after)
     hidden = _hidden_by_allowlist(setup, before, after, setup.owned)
     hidden |= _hidden_by_blacklist(setup, before, after, DropIns()) | hiding.by_new_wwids(new.values)
-    return replace(
-        new,
-        effects=(*effects, *_left_out(setup, before, after)),
-        renames=tuple(rename for rename in renames if rename.taken is None),
-        taken=tuple(rename for rename in renames if rename.taken),
-        outranked=_outranked(setup, before, after),
-        dangers=tuple(_dangers(setup, before, after, hidden, _NOT_APPLIED)),
-        hidden=hidden,
-    )
+    effects += tuple(_left_out(setup, before, after))
+    dangers = tuple(_dangers(setup, before, after, hidden, _NOT_APPLIED))
+    outranked = _outranked(setup, before, after)
+    return _with_renames(replace(new, effects=effects, outranked=outranked, dangers=dangers, hidden=hidden), renames)
 
 
 def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
@@ -132,15 +127,9 @@ def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
         effects += (Effect("names", f"maps keep their names until `pathfleet config migrate`: {some(staying)}"),)
     hidden = _hidden_by_allowlist(setup, before, after, (before.wwids - after.wwids).intersection(setup.owned))
     hidden |= _hidden_by_blacklist(setup, before, after, setup.names.ours) | hiding.by_new_wwids(new.values)
-    return replace(
-        new,
-        effects=effects,
-        renames=tuple(rename for rename in renames if rename.taken is None),
-        taken=tuple(rename for rename in renames if rename.taken is not None),
-        outranked=_outranked(setup, before, after),
-        dangers=tuple(_dangers(setup, before, after, hidden, _CORRECT_FIRST)),
-        hidden=hidden,
-    )
+    dangers = tuple(_dangers(setup, before, after, hidden, _CORRECT_FIRST))
+    outranked = _outranked(setup, before, after)
+    return _with_renames(replace(new, effects=effects, outranked=outranked, dangers=dangers, hidden=hidden), renames)
 
 
 def of_migration(setup: Setup, after: Configured) -> Effects:
@@ -149,6 +138,12 @@ def of_migration(setup: Setup, after: Configured) -> Effects:
     before = replace(after, drop_ins=setup.names.ours)
     dangers = tuple(_dangers(setup, before, after, {}, _CORRECT_FIRST))
     return replace(_value_effects(setup, before, after, _UNSET_BY_PROXMOX), dangers=dangers)
+
+
+def _with_renames(effects: Effects, wanted: Collection[Kept]) -> Effects:
+    """Add the wanted renames. Those whose name another device has go to `taken`."""
+    free = tuple(rename for rename in wanted if rename.taken is None)
+    return replace(effects, renames=free, taken=tuple(rename for rename in wanted if rename.taken is not None))
 
 
 def _renames_by_proxmox(setup: Setup, before: Configured, after: Configured) -> tuple[list[Kept], list[str]]:
@@ -210,14 +205,10 @@ def _dangers(
 
 def _hidden_by_blacklist(setup: Setup, before: Configured, after: Configured, staying: DropIns) -> dict[str, Hiding]:
     """Return the maps that the new blacklist hides. `staying`: the files of pathfleet that the change leaves."""
-    return hiding.by_blacklist(
-        setup.models,
-        setup.paths,
-        effective=setup.effective,
-        local=setup.names.files,
-        before=(before.drop_ins.baseline, before.drop_ins.overrides, setup.names.ours.overrides),
-        after=(after.drop_ins.baseline, after.drop_ins.overrides, staying.overrides),
-    )
+    old = before.drop_ins.baseline, before.drop_ins.overrides, setup.names.ours.overrides
+    new = after.drop_ins.baseline, after.drop_ins.overrides, staying.overrides
+    change = hiding.BlacklistChange(setup.effective, setup.names.files, before=old, after=new)
+    return change.hidden_maps(setup.models, setup.paths)
 
 
 def _hidden_by_allowlist(
@@ -396,11 +387,11 @@ def _new_maps(setup: Setup, after: Configured, added: list[str]) -> Iterator[Eff
 
 
 def _needed_restarts(now: Settings, then: Settings) -> Iterator[Effect]:
+    """Yield the changed settings that multipathd does not take over in a reconfigure."""
     for keyword in drift.NEED_RESTART:
         if drift.needs_restart(keyword, now.get(("defaults", keyword)), then.get(("defaults", keyword))):
-            yield Effect(
-                "luns", f"the change of {keyword} needs a restart of multipathd; see `pathfleet config status`"
-            )
+            what = f"the change of {keyword} needs a restart of multipathd; see `pathfleet config status`"
+            yield Effect("luns", what)
 
 
 def _only_for_new_maps(setup: Setup, values: Collection[NewValue]) -> Iterator[Effect]:

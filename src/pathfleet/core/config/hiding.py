@@ -18,6 +18,7 @@ from pathfleet.core.maps.maps import Model
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.words import listed
 
+_Texts = Iterable[str | None]
 #: The `uid_attribute` of multipathd if nothing sets it.
 _UID_ATTRIBUTE: Final = "ID_SERIAL"
 
@@ -60,39 +61,15 @@ class Hiding(Struct, frozen=True, rename="kebab"):
         return f"{fact}; if you want this, first run `multipath -f MAP` there" if self.is_whole else fact
 
 
-def by_blacklist(
-    models: Mapping[str, Model],
-    paths: Sequence[Paths],
-    *,
-    effective: str | None,
-    local: Sequence[tuple[str, str]],
-    before: Iterable[str | None],
-    after: Iterable[str | None],
-) -> dict[str, Hiding]:
-    """Return by WWID the maps in `models` that a new entry or the loss of an exception hides.
+class BlacklistChange:
+    """The blacklist that multipathd has now, and the one that it gets when it reads all files again.
 
     `effective` is the reply to `show config`, and `local` has name and text of the local files. `before` and `after`
     are the texts of the cluster.
     """
-    change = _BlacklistChange(effective, local, before, after)
-    entries = change.entries_to_check()
-    keywords = {entry.keyword for entry in entries if not entry.is_exception}
-    if not keywords:
-        return {}
-    luns = tuple(_disks(wwid, model, paths, by_name="devnode" in keywords) for wwid, model in models.items())
-    causes = map(change.hiding, _obstacles(entries, change.passed_entries(), luns))
-    return {wwid: cause for wwid, cause in zip(models, causes, strict=True) if cause}
-
-
-class _BlacklistChange:
-    """The entries that multipathd has now, and the places of those that it has after it reads all files again."""
 
     def __init__(
-        self,
-        effective: str | None,
-        local: Sequence[tuple[str, str]],
-        before: Iterable[str | None],
-        after: Iterable[str | None],
+        self, effective: str | None, local: Sequence[tuple[str, str]], *, before: _Texts, after: _Texts
     ) -> None:
         old = _entries_in(before)
         self._has_daemon = effective is not None
@@ -103,7 +80,17 @@ class _BlacklistChange:
         #: The keywords that lose an exception. Their old entries can then hide a running map.
         self._exposed = {entry.keyword for entry in self._old_exceptions if entry not in self._places}
 
-    def entries_to_check(self) -> tuple[Entry, ...]:
+    def hidden_maps(self, models: Mapping[str, Model], paths: Sequence[Paths]) -> dict[str, Hiding]:
+        """Return by WWID the maps in `models` that a new entry or the loss of an exception hides."""
+        entries = self._entries_to_check()
+        keywords = {entry.keyword for entry in entries if not entry.is_exception}
+        if not keywords:
+            return {}
+        luns = tuple(_disks(wwid, model, paths, by_name="devnode" in keywords) for wwid, model in models.items())
+        causes = map(self._cause, _obstacles(entries, self._passed_entries(), luns))
+        return {wwid: cause for wwid, cause in zip(models, causes, strict=True) if cause}
+
+    def _entries_to_check(self) -> tuple[Entry, ...]:
         """Return the entries that can hide a running map, and all exceptions. The maps have passed the others."""
         harmless = {entry for entry in self._running if not entry.is_exception and entry.keyword not in self._exposed}
         entries = tuple(entry for entry in self._places if entry not in harmless)
@@ -113,13 +100,13 @@ class _BlacklistChange:
         is_stricter = not needed_property or "property" in self._exposed
         return (*entries, NO_PROPERTY) if self._has_daemon and needs_property and is_stricter else entries
 
-    def passed_entries(self) -> frozenset[Entry]:
+    def _passed_entries(self) -> frozenset[Entry]:
         """Return the local entries that count as old in a doubt: without multipathd, nothing shows that one is new."""
         if self._has_daemon:
             return frozenset()
         return frozenset(entry for entry in self._local if entry.keyword not in self._exposed)
 
-    def hiding(self, obstacles_by_path: Sequence[Sequence[Obstacle]]) -> Hiding | None:
+    def _cause(self, obstacles_by_path: Sequence[Sequence[Obstacle]]) -> Hiding | None:
         """Return why a map whose paths meet these obstacles is hidden, None if no entry hits it."""
         hits = [obstacles[0] for obstacles in obstacles_by_path if obstacles]  # sure ones come first
         sure_hits = [hit for hit in hits if hit.is_sure]
@@ -134,11 +121,11 @@ class _BlacklistChange:
         return Hiding(entry.keyword, text, is_local=is_local, is_sure=bool(sure_hits), is_whole=not keeps_paths)
 
 
-def _entries_in(texts: Iterable[str | None]) -> Collection[Entry]:
+def _entries_in(texts: _Texts) -> Collection[Entry]:
     return dict.fromkeys(entry for text in texts if text for entry in path_choice.of_file(text))
 
 
-def _places(running: Iterable[Entry], cluster_texts: Iterable[str | None]) -> dict[Entry, str]:
+def _places(running: Iterable[Entry], cluster_texts: _Texts) -> dict[Entry, str]:
     """Return the built-in entries and those of the cluster, each with the place that a message names."""
     built_in = {entry: BUILT_IN for entry in running if entry.is_built_in}
     return built_in | dict.fromkeys(_entries_in(cluster_texts), "overrides")
@@ -155,7 +142,7 @@ def by_new_wwids(values: Iterable[NewValue]) -> dict[str, Hiding]:
     return hidden
 
 
-def choice_after(effective: str | None, local: Sequence[tuple[str, str]], after: Iterable[str | None]) -> Choice:
+def choice_after(effective: str | None, local: Sequence[tuple[str, str]], after: _Texts) -> Choice:
     """Return the blacklist that a LUN meets when it joins the allowlist, which ends its retirement."""
     places = _places(path_choice.of_output(effective or ""), after)
     return Choice(places | path_choice.places_in(file for file in local if not file[0].endswith(retired.FILE)))

@@ -144,6 +144,7 @@ class Applier:
         return await asyncio.to_thread(self._has, wanted)
 
     def _has(self, wanted: Wanted) -> bool:
+        """Return whether the journal, the drop-ins, the allowlist and the pinned names all match a configuration."""
         return (
             _is_verified(self._files.journal(), wanted)
             and _have_same_texts(replace(self._files.on_disk(), names=None), wanted.drop_ins)

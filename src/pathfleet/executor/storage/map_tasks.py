@@ -526,6 +526,7 @@ class MapWork:
             raise Refused(f"{failure}: multipathd replied {reply[:200]!r} to `{command}`; see its log")
 
     async def _wait_until(self, is_done: Callable[[], bool], failure: str) -> None:
+        """Wait until the kernel shows a change that multipathd has confirmed. Raises CannotTell."""
         end = time.monotonic() + self._settle_seconds
         while not await asyncio.to_thread(is_done):
             if time.monotonic() >= end:

@@ -39,6 +39,7 @@ def advice(leftover: Leftover) -> str:
 
 
 def _commands(leftover: Leftover) -> list[str]:
+    """Return a command for each map or device that resets the value. Without a known one, only a reboot helps."""
     if leftover.keyword == QUEUEING:
         return [f"multipathd reload map {argument(name, 'MAP')}" for name in leftover.names]
     if leftover.keyword not in SYSFS_CLASSES or leftover.wanted is None:
