@@ -46,7 +46,9 @@ def inspect(ctx: click.Context, file: str, at: int | None, output: str) -> None:
     capture = _capture(file)
     is_unread = capture.unread or (capture.trouble and (output == "wire" or not capture.luns))
     snapshot = (
-        NodeReading(Daemon.NOT_RESPONDING, capture.trouble) if is_unread else replay.snapshot(capture, replay.Peers())
+        NodeReading(Daemon.NOT_RESPONDING, capture.trouble)
+        if is_unread
+        else replay.snapshot(capture, replay.PeerFacts())
     )
     lacks = (f"not examined: {LACKS[key][0]}" for key in _SHOWN if key in capture.lacks)
     found = replace(snapshot.answer(), unchecked=() if is_unread else (*(each.why for each in capture.doubts), *lacks))

@@ -128,9 +128,8 @@ class _Captured(View):
         if node in self._partial:
             return _Partial(**asdict(found), why=why)
         nvme = found.published.nvme and replace(found.published.nvme, trouble=why)
-        return column.judge(
-            node, found.online, replace(found.published.doubted(NodeDoubt("error", why)), nvme=nvme), now
-        )
+        doubted = found.published.doubted(NodeDoubt("error", why))
+        return column.judge(node, found.online, replace(doubted, nvme=nvme), now)
 
 
 def _needing(lack: str) -> tuple[str, ...]:
@@ -150,7 +149,7 @@ class Audited:
 
     def __init__(self, captures: Sequence[Capture], earlier: Sequence[Capture] = ()) -> None:
         self._new, self._old = ({each.node: each for each in of} for of in (captures, earlier))
-        self._peers = replay.Peers((*captures, *earlier))
+        self._peers = replay.PeerFacts((*captures, *earlier))
         why = "only the earlier captures have it"
         if self._new.keys() - self._old.keys():
             why += "; if it has another name now, give both files the same name, in two directories"
@@ -241,15 +240,12 @@ class Audited:
 
     def _lun(self, row: Lun) -> Lun:
         doubts = ((node, of[row.wwid].why) for node, of in self._doubts.items() if row.wwid in of)
-        return replace(
-            row, nodes={**row.nodes, **{node: Cell(State.UNKNOWN, None, None, why) for node, why in doubts}}
-        )
+        unknown = {node: Cell(State.UNKNOWN, None, None, why) for node, why in doubts}
+        return replace(row, nodes={**row.nodes, **unknown})
 
     def _row(self, row: NodeRow) -> NodeRow:
         capture = self._all[row.node]
-        is_told = not capture.trouble and (
-            capture.kind in ("ssh", "script", "node") or (capture.maps and not capture.rounded)
-        )
+        is_told = not capture.trouble and (capture.knows_all_devices or (capture.maps and not capture.rounded))
         daemon = row.daemon if is_told else "unknown"
         if not capture.trouble and capture.daemon is Daemon.NOT_RUNNING:
             daemon = capture.daemon.value

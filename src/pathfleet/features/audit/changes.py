@@ -13,7 +13,7 @@ from pathfleet.core.maps.health import flags, target_of, usable
 from pathfleet.core.maps.nvme import INACCESSIBLE
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.features.audit.bundle.model import Capture, paths
-from pathfleet.features.audit.replay import Peers, comparable, snapshot
+from pathfleet.features.audit.replay import PeerFacts, comparable, snapshot
 
 _NOT_OF_MAPS = frozenset(("time", "uses", "identity", "answers", "lvm", "files", "keys"))
 #: What the name of a file says about its time. Hosts can be called `db-old` or `db-pre`.
@@ -47,7 +47,7 @@ def _timeless(name: str) -> str:
     return _WHEN.sub("", name.lower())
 
 
-def differences(old: Mapping[str, Capture], new: Mapping[str, Capture], peers: Peers) -> tuple[Difference, ...]:
+def differences(old: Mapping[str, Capture], new: Mapping[str, Capture], peers: PeerFacts) -> tuple[Difference, ...]:
     """Return the changes by node name. Only what both captures of a node have is compared."""
     nodes = defaultdict[tuple[str, str, str, str], list[str]](list)
     for node in in_order({*old, *new}):
@@ -60,17 +60,15 @@ def differences(old: Mapping[str, Capture], new: Mapping[str, Capture], peers: P
     return tuple(Difference(*key, tuple(wwids)) for key, wwids in luns.items())
 
 
-def _of_node(old: Capture | None, new: Capture | None, peers: Peers) -> Iterator[tuple[str, str, str, str]]:
+def _of_node(old: Capture | None, new: Capture | None, peers: PeerFacts) -> Iterator[tuple[str, str, str, str]]:
     yield "", "capture", _state(old), _state(new)
     if not (old and new) or "unknown" in (_state(old), _state(new)):
         return
     if old.release and new.release:
         yield "", "multipath-tools", old.release, new.release
     is_alike = {*old.lacks} ^ {*new.lacks} <= _NOT_OF_MAPS
-    before, after = (
-        _described(comparable(own, replace(other, trouble=None)), peers, is_alike)
-        for own, other in ((old, new), (new, old))
-    )
+    before = _described(comparable(old, replace(new, trouble=None)), peers, is_alike)
+    after = _described(comparable(new, replace(old, trouble=None)), peers, is_alike)
     absent = [{"usable paths": "unknown" if each.trouble else "no LUN"} for each in (old, new)]
     for wwid in {*before, *after}:
         first, second = before.get(wwid, absent[0]), after.get(wwid, absent[1])
@@ -83,9 +81,9 @@ def _state(capture: Capture | None) -> str:
     return "unknown" if capture.unread or capture.unchecked_maps else "partly read" if capture.trouble else "read"
 
 
-def _described(capture: Capture, peers: Peers, in_detail: bool) -> dict[str, dict[str, str]]:
-    luns, found = snapshot(capture, Peers()).luns, dict[str, dict[str, str]]()
-    settings = {wwid: values for values, wwids in capture.settings for wwid in wwids}
+def _described(capture: Capture, peers: PeerFacts, in_detail: bool) -> dict[str, dict[str, str]]:
+    luns, found = snapshot(capture, PeerFacts()).luns, dict[str, dict[str, str]]()
+    settings = capture.settings_by_wwid
     for verdict in luns.verdicts:
         lun = verdict.map
         of = {"usable paths": f"{verdict.active}/{verdict.total}", "name": lun.name, **settings.get(lun.uuid, {})}
@@ -95,11 +93,8 @@ def _described(capture: Capture, peers: Peers, in_detail: bool) -> dict[str, dic
             of["flags"] = ", ".join(flags(verdict, luns.facts)) or "none"
         if in_detail and "ports" not in capture.lacks:
             best = max(lun.path_groups, key=lambda group: group.pri).paths if paths(lun) else ()
-            ports = {
-                target_of(path, capture.ports)
-                for path in best
-                if usable(path) and path.chk_st not in ("non-optimized", INACCESSIBLE)
-            }
+            optimized = (path for path in best if usable(path) and path.chk_st not in ("non-optimized", INACCESSIBLE))
+            ports = {target_of(path, capture.ports) for path in optimized}
             of["preferred ports"] = ", ".join(sorted(filter(None, ports))) or "none"
         found[lun.uuid] = of
     return found | {each.wwid: {"usable paths": "unknown"} for each in capture.doubts}

@@ -48,7 +48,7 @@ _REASONS: Final = {
 }
 
 
-class Peers:
+class PeerFacts:
     """What captures expect of each other: the most paths that one has to a LUN, and the sizes behind rounded ones."""
 
     def __init__(self, captures: Iterable[Capture] = ()) -> None:
@@ -68,7 +68,7 @@ class Peers:
         return capture.sizes.get(lun.sysfs) or self._exact.get((lun.uuid, shown)) or topology.about(shown)
 
 
-def snapshot(capture: Capture, peers: Peers, before: Capture | None = None) -> NodeReading:
+def snapshot(capture: Capture, peers: PeerFacts, before: Capture | None = None) -> NodeReading:
     """Return the LUNs of a capture. Those that the node had `before` are expected, if the capture could show them."""
     sizes = {lun.sysfs: size for lun in capture.luns if (size := peers.size(capture, lun))}
     siblings = {wwid: most for wwid, most in scsi.paths_of_siblings(capture).items() if wwid in peers.paths}
@@ -88,12 +88,13 @@ def snapshot(capture: Capture, peers: Peers, before: Capture | None = None) -> N
     nqns = {each.association.hostnqn for lun in capture.namespaces for each in lun.subsystem.controllers} - {""}
     nvme = replace(source(capture.namespaces, had.namespaces, native=True), host_nqns=tuple(sorted(nqns)))
     daemon = Daemon.RUNNING if _known_without_daemon(capture) else capture.daemon
+    has_unchecked_maps = capture.unchecked_maps and not capture.trouble
     maps = source(capture.maps, had.maps, native=False)
     bare = {wwid: replace(now, name=maps.gone.get(wwid, now).name) for wwid, now in _without_maps(capture).items()}
     return replace(
         maps,
         gone={**maps.gone, **bare},
-        daemon=Daemon.NOT_RUNNING if capture.unchecked_maps and not capture.trouble else daemon,
+        daemon=Daemon.NOT_RUNNING if has_unchecked_maps else daemon,
         reason=_REASONS.get(daemon),
         version=capture.release,
         unchecked_maps=capture.unchecked_maps,
@@ -107,10 +108,8 @@ def in_doubt(capture: Capture, before: Capture | None = None) -> dict[str, Doubt
         return {}
     there = {lun.uuid for lun in capture.luns}
     had = comparable(before, replace(capture, trouble=None)) if before else Capture("", "text")
-    earlier = (
-        *(Doubt("", lun.uuid, lun.name, isinstance(lun, Namespace)) for lun in had.luns),
-        *had.doubts,
-    )
+    earlier = [Doubt("", lun.uuid, lun.name, isinstance(lun, Namespace)) for lun in had.luns]
+    earlier += had.doubts
     hidden = {each.wwid: replace(each, why=capture.trouble) for each in earlier if each.wwid not in there}
     return hidden | {each.wwid: each for each in capture.doubts if each.wwid}
 
@@ -139,15 +138,19 @@ def _without_maps(capture: Capture) -> dict[str, MapReport]:
 
 def comparable(capture: Capture, other: Capture) -> Capture:
     """Return a capture without the LUNs that the other one cannot show."""
-    is_alike = not other.namespaces or ("namespaces" in capture.lacks) == ("namespaces" in other.lacks)
-    shows = (other.is_known and "maps" not in other.lacks, other.is_known and is_alike and "nvme" not in other.lacks)
-    named = {each.uuid for each in other.maps} if other.is_known and not shows[False] else set()
-    return replace(
-        capture,
-        maps=capture.maps if shows[False] else tuple(each for each in capture.maps if each.uuid in named),
-        namespaces=capture.namespaces if shows[True] else (),
-        doubts=tuple(each for each in capture.doubts if each.wwid and shows[each.native]),
-    )
+    if not other.is_known:
+        return replace(capture, maps=(), namespaces=(), doubts=())
+    doubts = [doubt for doubt in capture.doubts if doubt.wwid]
+    if "maps" in other.lacks:  # it has only the maps that its commands name
+        named = {map_.uuid for map_ in other.maps}
+        capture = replace(capture, maps=tuple(map_ for map_ in capture.maps if map_.uuid in named))
+        doubts = [doubt for doubt in doubts if doubt.native]
+    # a row that stands for a whole subsystem matches none of a single namespace
+    has_other_rows = other.namespaces and ("namespaces" in capture.lacks) != ("namespaces" in other.lacks)
+    if "nvme" in other.lacks or has_other_rows:
+        capture = replace(capture, namespaces=())
+        doubts = [doubt for doubt in doubts if not doubt.native]
+    return replace(capture, doubts=tuple(doubts))
 
 
 def _gone(had: Iterable[Map], there: set[str]) -> Mapping[str, MapReport]:
@@ -156,7 +159,7 @@ def _gone(had: Iterable[Map], there: set[str]) -> Mapping[str, MapReport]:
     return {wwid: replace(each, name=lost[wwid].alias) for wwid, each in reports.items()}
 
 
-def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> dict[str, bytes]:
+def values(capture: Capture, peers: PeerFacts, before: Capture | None, now: int) -> dict[str, bytes]:
     """Return the node values of a capture, with `now` as their time."""
     found, reader = snapshot(capture, peers, before), _Reader(capture, now - 2 * wire.STALE)
     connections = NodeConnections(reader, clock=lambda: reader.now)
@@ -195,11 +198,11 @@ def _examination(capture: Capture, before: Capture | None) -> Examination:
         facts = replace(facts, disks=None, lvm=None)
     earlier = local.examination(captured.of_capture(before)) if before else None
     found = local.examination(facts, Examined(facts.time, storages=boot.as_storages(capture), earlier=earlier))
-    told = [
-        (rule, text)
-        for kind, text in capture.messages
-        if (rule := _OF_MESSAGES.get(kind)) and not (kind == "file" and facts.files)  # `config-lint` has read them
-    ]
+    told = []
+    for kind, text in capture.messages:
+        is_linted = kind == "file" and facts.files  # `config-lint` has read the files
+        if kind in _OF_MESSAGES and not is_linted:
+            told.append((_OF_MESSAGES[kind], text))
     if why := _known_without_daemon(capture):
         told.append((daemon_not_running, f"multipathd is not running, and {why}"))
     matches = (
@@ -250,12 +253,9 @@ class _Reader:
         unseen = [Unmapped("", _NO_PORT, omitted=UNREADABLE)] if "disks" in self._capture.lacks else []
         there = {(port.initiator, port.target) for port in self._capture.ports.values()}
         places = {*self._capture.mounts}.difference(*(disk.users for disk in self._capture.unmapped))
+        gone = (disk for disk in before if (disk.port.initiator, disk.port.target) not in there)
         # a mount point stays after the kernel removed its disk
-        removed = (
-            disk
-            for disk in before
-            if (disk.port.initiator, disk.port.target) not in there and places.intersection(disk.users)
-        )
+        removed = (disk for disk in gone if places.intersection(disk.users))
         return (*self._capture.unmapped, *removed, *unseen)
 
     def _port(self, device: str) -> Port:

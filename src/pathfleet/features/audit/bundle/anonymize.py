@@ -264,9 +264,8 @@ class Anonymizer:
         if keyword == "wwid":  # the signs of a regular expression stay
             parts = r"(?:(?:eui|uuid|nvme)\.)?\w[\w-]+|[^\0-\x7e]+"
             return re.sub(parts, lambda word: self._wwid(word[0]), token)
-        return (
-            self._words(token) if _NAMING.fullmatch(keyword) or keyword.startswith("alias") else self._setting(token)
-        )
+        is_name = _NAMING.fullmatch(keyword) or keyword.startswith("alias")
+        return self._words(token) if is_name else self._setting(token)
 
     def _alias(self, name: str) -> str:
         """Replace the name of a LUN, unless multipath made it up."""

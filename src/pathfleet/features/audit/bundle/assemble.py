@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from email.utils import parsedate_to_datetime
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
@@ -22,6 +23,7 @@ from pathfleet.features.audit.bundle.model import (
     LINES_LIMIT,
     MAPS_LIMIT,
     OBJECTS_LIMIT,
+    BySubject,
     Capture,
     Doubt,
     Kind,
@@ -41,97 +43,104 @@ from pathfleet.features.audit.sysfs.tree import Tree
 from pathfleet.system.fabric.ports import ip_address
 from pathfleet.system.storage.stack import Mounts, unescaped
 
-#: By subject.
-Outputs = Mapping[str, Sequence[Output]]
-
 _CONFIG_LIMIT: Final = 2 * 1024 * 1024
 #: multipathd prints the outer braces on lines of their own, which a mail or a wiki may indent.
 _REPLY_START = re.compile(rb"(?:^|multipathd>) *+(?=\{\s*+\")", re.MULTILINE)
 _REPLY_END = re.compile(rb"(?s:.*)[\]}]\s*+\}")
 
 
-def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -> Capture:
+def assemble(name: str, kind: Kind, outputs: BySubject, time: int | None = None) -> Capture:
     """Return the capture of a node. `name` and `time` count if the outputs have none."""
-
-    def text(subject: str) -> str:
-        return outputs[subject][0].text.strip() if outputs.get(subject) else ""
-
-    told = re.match(r"(?:Linux )?([\w.-]{1,253})(?:\s|$)", text("hostname"))
-    capture = Capture(told[1] if told else name, kind, next(_times(outputs), time))
-    if sum(each.text.count("\n") for of in outputs.values() for each in of) > LINES_LIMIT:
+    hostname = re.match(r"(?:Linux )?([\w.-]{1,253})(?:\s|$)", _text(outputs, "hostname"))
+    capture = Capture(hostname[1] if hostname else name, kind, next(_times(outputs), time))
+    if sum(output.text.count("\n") for output in chain(*outputs.values())) > LINES_LIMIT:
         return replace(capture, trouble=f"it has more than {LINES_LIMIT} lines, which is the limit")
+
+    listing, listed = repeated_listings.current([(_parsed(output), output) for output in outputs.get("maps", ())])
     tree = Tree()
-    found, listed = repeated_listings.current([(_parsed(output), output) for output in outputs.get("maps", ())])
-    _fill(tree, outputs, found)
-    ports = {device: Port(hctl=address) for device, address in found.addresses.items()}
-    for output in outputs.get("links", ()):
-        ports |= {
-            disk: replace(port, hctl=ports[disk].hctl)
-            for disk, port in listings.by_path(output, tree)
-            if disk in ports
-        }
-    dmsetup = "\n".join(line for line in text("dmsetup").split("\n") if len(line) < 1 << 14)
+    _fill(tree, outputs, listing)
+    config = _config(outputs)
+    capture = _with_maps(capture, outputs, tree, listing, config)
+    dmsetup = "\n".join(line for line in _text(outputs, "dmsetup").split("\n") if len(line) < 1 << 14)
     status = dmstatus.parse(dmsetup)
-    whole = (each for each in map(text, ("config", "files")) if each.endswith("}") and len(each) < _CONFIG_LIMIT)
-    config, daemon = next(whole, ""), text("daemon")
-    capture = replace(
-        capture,
-        trouble=found.trouble or _missing(outputs, found, tree, len(status), daemon),
-        daemon=Daemon(daemon) if daemon in (Daemon.NOT_RUNNING, Daemon.NOT_INSTALLED) else Daemon.RUNNING,
-        release=version_in(text("release").encode()),
-        maps=tuple(found.maps),
-        doubts=found.doubts,
-        rounded=found.sizes,
-        ports=ports,
-        settings=effective.of_maps(found.maps, config, found.settings),
-        trouble_kind="differing" if found.differs else "",
-    )
-    if capture.trouble and not found.maps and any(messages.UNCONFIGURED in output.text for output in listed[-1:]):
+    capture = replace(capture, trouble=_missing(outputs, listing, tree, len(status)))
+    if capture.trouble and not capture.maps and listed and messages.UNCONFIGURED in listed[-1].text:
         capture = replace(capture, trouble=messages.UNCONFIGURED, trouble_kind="unconfigured")
-    mounts = _mounts(text("mounts") if "mounts" in outputs else "unreadable")
+
+    mounts = _mounts(outputs)
     capture = with_kernel(capture, tree, status, mounts, at_start=tree.names("at-start"))
     capture = with_fail_counts(capture, dmsetup, "\n".join(output.text for output in listed))
-    there = {each.subsystem.nqn for each in capture.namespaces}
-    lost = (each for each in subsystems.lost(tree) if each.subsystem.nqn not in there)
-    capture = replace(capture, namespaces=(*capture.namespaces, *lost))
-    if not (daemon or "maps" in outputs or capture.namespaces or tree.empty or capture.trouble):
+    capture = subsystems.with_lost(capture, tree)
+    is_about_luns = _text(outputs, "daemon") or "maps" in outputs or capture.namespaces or tree.empty
+    if not (is_about_luns or capture.trouble):
         return replace(capture, trouble="it has no output of `multipath -ll`, and no NVMe over fabrics")
-    lacks = _lacks(
-        capture, outputs, tree, has_disks=any(tree.real_path(f"block/{n}") for n in tree.names("block") or ())
-    )
-    more = {"settings": capture.maps and not config, "checker": found.unchecked, "replaced": found.is_revised}
-    capture = replace(
+
+    capture = replace(capture, lacks=_lacks(capture, outputs, tree, listing, config), messages=messages.faults(listed))
+    if capture.maps and messages.daemon_is_down(listed):
+        capture = replace(capture, daemon=Daemon.NOT_RUNNING)
+    capture = facts.with_facts_from(capture, outputs, tree, config, mounts)
+    if kind == "script":
+        return _with_uses_and_log_of_script(capture, outputs, tree, mounts[0])
+    return _with_uses_and_log_of_report(capture, outputs, tree)
+
+
+def _text(outputs: BySubject, subject: str) -> str:
+    return outputs[subject][0].text.strip() if outputs.get(subject) else ""
+
+
+def _config(outputs: BySubject) -> str:
+    """Return the settings of multipathd. They are empty if their text is cut off or too long."""
+    for subject in ("config", "files"):
+        text = _text(outputs, subject)
+        if text.endswith("}") and len(text) < _CONFIG_LIMIT:
+            return text
+    return ""
+
+
+def _with_maps(capture: Capture, outputs: BySubject, tree: Tree, listing: Topology, config: str) -> Capture:
+    """Return a capture with the maps of a listing, their ports and settings, and the state of multipathd."""
+    ports = {device: Port(hctl=address) for device, address in listing.addresses.items()}
+    for output in outputs.get("links", ()):
+        for disk, port in listings.by_path(output, tree):
+            if disk in ports:
+                ports[disk] = replace(port, hctl=ports[disk].hctl)
+    daemon = _text(outputs, "daemon")
+    return replace(
         capture,
-        lacks=(*lacks, *(key for key, applies in more.items() if applies)),
-        daemon=Daemon.NOT_RUNNING if capture.maps and messages.daemon_is_down(listed) else capture.daemon,
-        messages=messages.faults(listed),
+        daemon=Daemon(daemon) if daemon in (Daemon.NOT_RUNNING, Daemon.NOT_INSTALLED) else Daemon.RUNNING,
+        release=version_in(_text(outputs, "release").encode()),
+        maps=tuple(listing.maps),
+        doubts=listing.doubts,
+        rounded=listing.sizes,
+        ports=ports,
+        settings=effective.of_maps(listing.maps, config, listing.settings),
+        trouble_kind="differing" if listing.differs else "",
     )
-    capture = facts.of_outputs(capture, outputs, tree, config, mounts)
-    if kind != "script":
-        luns = (*capture.maps, *map(subsystems.with_disk, capture.namespaces))
-        capture = replace(capture, volumes=volumes.listed_volumes(outputs, luns))
-        capture = with_listed_contents(capture, outputs)
-    else:
-        capture = with_contents(capture, tree, mounts[0], f"{text('open-counts')}\n{text('linear-tables')}")
-    log = script_log.read(text(script_log.SECTION)) if kind == "script" else report_logs.read(outputs, capture.time)
+
+
+def _with_uses_and_log_of_script(capture: Capture, outputs: BySubject, tree: Tree, mounts: Mounts) -> Capture:
+    open_counts = _text(outputs, "open-counts")
+    capture = with_contents(capture, tree, mounts, f"{open_counts}\n{_text(outputs, 'linear-tables')}")
+    log = script_log.read(_text(outputs, script_log.SECTION))
     if log is None:
         return capture
-    if kind != "script":
-        capture = _with_stacks(capture, outputs, tree)
     capture = with_log(capture, log.events, log.as_of, tree, booted=log.booted, is_partial=log.is_partial)
-    if kind != "script":
+    return with_openers(capture, tree, f"{_text(outputs, 'guest-disks')}\n{open_counts}")
+
+
+def _with_uses_and_log_of_report(capture: Capture, outputs: BySubject, tree: Tree) -> Capture:
+    named = subsystems.with_disks(capture)
+    capture = replace(capture, volumes=volumes.listed_volumes(outputs, named.luns))
+    capture = with_listed_contents(capture, outputs)
+    log = report_logs.read(outputs, capture.time)
+    if log is None:
         return capture
-    return with_openers(capture, tree, f"{text('guest-disks')}\n{text('open-counts')}")
-
-
-def _with_stacks(capture: Capture, outputs: Outputs, tree: Tree) -> Capture:
-    """Add the volumes of a report to its tree, and return the capture with their mounts."""
-    named = replace(capture, namespaces=tuple(map(subsystems.with_disk, capture.namespaces)))
     mounts = volumes.add_stacks(outputs, named, tree)
-    return replace(capture, lun_mounts=mounts_on(named.luns, tree, mounts))
+    capture = replace(capture, lun_mounts=mounts_on(named.luns, tree, mounts))
+    return with_log(capture, log.events, log.as_of, tree, booted=log.booted, is_partial=log.is_partial)
 
 
-def _fill(tree: Tree, outputs: Outputs, found: Topology) -> None:
+def _fill(tree: Tree, outputs: BySubject, found: Topology) -> None:
     for subject, read in listings.READERS.items():
         for output in outputs.get(subject, ()):
             read(output, tree)
@@ -168,8 +177,11 @@ def _parsed(output: Output) -> Topology:
     return topology.parse(output)
 
 
-def _missing(outputs: Outputs, found: Topology, tree: Tree, in_kernel: int, daemon: str) -> str | None:
+def _missing(outputs: BySubject, found: Topology, tree: Tree, in_kernel: int) -> str | None:
     """Return why there may be further maps."""
+    if found.trouble:
+        return found.trouble
+    daemon = _text(outputs, "daemon")
     if daemon == "hidden":
         return "only root can see whether multipathd runs on this host; use --sudo"
     if daemon:
@@ -183,7 +195,7 @@ def _missing(outputs: Outputs, found: Topology, tree: Tree, in_kernel: int, daem
     return None
 
 
-def _times(outputs: Outputs) -> Iterator[int]:
+def _times(outputs: BySubject) -> Iterator[int]:
     """Yield the times that are certain. Names of zones other than UTC are ambiguous."""
     for output in outputs.get("date", ()):
         if re.search(r" UTC\b| [+-][0-9]{4}$", text := output.text.strip()[:80]):
@@ -193,33 +205,53 @@ def _times(outputs: Outputs) -> Iterator[int]:
                     yield int(moment.timestamp())
 
 
-def _mounts(text: str) -> tuple[Mounts, str | None]:
+def _mounts(outputs: BySubject) -> tuple[Mounts, str | None]:
+    text = _text(outputs, "mounts") if "mounts" in outputs else "unreadable"
     found: dict[str | None, list[str]] = {}
     for device, _, place in (line.partition(" ") for line in text.split("\n") if line):
         found.setdefault(device, []).append(unescaped(place))
     return found, "the mounts are unknown" if "unreadable" in found else None
 
 
-def _lacks(capture: Capture, outputs: Outputs, tree: Tree, *, has_disks: bool) -> list[str]:
+def _lacks(capture: Capture, outputs: BySubject, tree: Tree, listing: Topology, config: str) -> tuple[str, ...]:
+    """Return the keys of LACKS for what a source does not show about its LUNs and their connections."""
     is_script = "daemon" in outputs
     ends = {ends_of(path, capture.ports) for path in paths(*capture.luns)}
-    named = {pair for pair in ends if all(pair)}
-    unlisted = (each.initiator for each in capture.sessions if not (each.initiator.fabric and tree.names("class/net")))
+    named_ends = {pair for pair in ends if all(pair)}
     lacks = {
         "maps": not is_script and "maps" not in outputs,
-        "daemon": capture.rounded,
+        "daemon": capture.rounded,  # only a listing has rounded sizes
         "sizes": any(lun.sysfs not in capture.sizes for lun in capture.luns),
-        "ports": ends - named,
-        "links": not is_script and named - {session.pair for session in capture.sessions},
-        "cables": any(each.link is None and ip_address(each.name) for each in unlisted),
-        "controllers": not is_script and named and capture.maps,
-        "disks": not has_disks or any(disk.omitted for disk in capture.unmapped),
+        "ports": ends - named_ends,
+        "links": not is_script and named_ends - {session.pair for session in capture.sessions},
+        "cables": _lacks_cables(capture, tree),
+        "controllers": not is_script and named_ends and capture.maps,
+        "disks": _lacks_disks(capture, tree),
         "nvme": not (is_script or "nvme" in outputs or capture.namespaces),
-        "namespaces": any(each.uuid.startswith(subsystems.WHOLE) for each in capture.namespaces),
+        "namespaces": any(namespace.uuid.startswith(subsystems.WHOLE) for namespace in capture.namespaces),
         "ana": any(map(subsystems.lacks_ana, capture.namespaces)),
         "time": capture.time is None,
+        "settings": capture.maps and not config,
+        "checker": listing.unchecked,
+        "replaced": listing.is_revised,
     }
-    return [key for key, applies in lacks.items() if applies]
+    return tuple(key for key, applies in lacks.items() if applies)
+
+
+def _lacks_cables(capture: Capture, tree: Tree) -> bool:
+    """Return whether a session leaves from an IP address whose interface the source does not show."""
+    for session in capture.sessions:
+        port = session.initiator
+        is_listed = port.fabric and tree.names("class/net")
+        if not is_listed and port.link is None and ip_address(port.name):
+            return True
+    return False
+
+
+def _lacks_disks(capture: Capture, tree: Tree) -> bool:
+    """Return whether the host may have disks that the source does not show."""
+    has_sysfs = any(tree.real_path(f"block/{name}") for name in tree.names("block") or ())
+    return not has_sysfs or any(disk.omitted for disk in capture.unmapped)
 
 
 def parse_reply(text: str) -> tuple[maps.Map, ...]:

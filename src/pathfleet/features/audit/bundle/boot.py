@@ -6,19 +6,17 @@ The texts of a report can have secrets. They go only to `system.boot.boot_facts`
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from pathfleet.core.facts.boot import units
 from pathfleet.core.facts.boot.facts import ENTRIES, FSTAB, INITRAMFS, ISCSI, NETWORKS, RECORDS, UNITS, WIRED
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage, Storages
-from pathfleet.features.audit.bundle.model import Capture, Output
+from pathfleet.features.audit.bundle.model import BySubject, Capture, Output
 from pathfleet.features.audit.sources.inputs import BOOT
 from pathfleet.features.audit.sysfs.tree import Tree
 from pathfleet.system.boot.files import CONFIG, DATABASES, DISCOVERY, BootFiles
-
-_Outputs = Mapping[str, Sequence[Output]]
 
 #: The key of LACKS for each part.
 _LACKING: Final = {RECORDS: "records", ENTRIES: "entries", UNITS: "units", FSTAB: "fstab"}
@@ -36,7 +34,7 @@ _NAMES: Final = re.compile(
 _LINK: Final = re.compile(r"(?<!\S)(\S+) -> (?:\.\./)+([\w-]+)$")
 
 
-def files_of(capture: Capture, outputs: _Outputs) -> BootFiles | None:
+def files_of(capture: Capture, outputs: BySubject) -> BootFiles | None:
     """Return what a source has about the boot, None if it has nothing."""
     texts = {subject.removeprefix(BOOT): of[-1].text for subject, of in outputs.items() if subject.startswith(BOOT)}
     words = _units(outputs)
@@ -56,7 +54,7 @@ def files_of(capture: Capture, outputs: _Outputs) -> BootFiles | None:
     return BootFiles(texts, words if has[UNITS] else {}, dict(_links(outputs)), lacks=lacks)
 
 
-def _units(outputs: _Outputs) -> dict[str, str]:
+def _units(outputs: BySubject) -> dict[str, str]:
     """Return the word for each unit in `systemctl list-unit-files`. Its last line counts them, so a cut shows."""
     for output in outputs.get("units", ()):
         lines = [line[:1024] for _, line in output.lines()]
@@ -94,7 +92,7 @@ def _records(outputs: Sequence[Output]) -> Iterator[tuple[str, str]]:
                 yield f"{DATABASES[1]}/{keys['node.name']}/{portal}/{keys['iface.iscsi_ifacename']}", record
 
 
-def _links(outputs: _Outputs) -> Iterator[tuple[str, str]]:
+def _links(outputs: BySubject) -> Iterator[tuple[str, str]]:
     """Yield the links of udev in listings of /dev, and those that the script printed with their whole path."""
     for output in (*outputs.get("links", ()), *outputs.get("sources", ())):
         directory = ""
@@ -121,7 +119,7 @@ def lacks_of(capture: Capture) -> set[str]:
     return found | {"initramfs"} if lacks_image else found
 
 
-def add_connections(capture: Capture, outputs: _Outputs, tree: Tree) -> None:
+def add_connections(capture: Capture, outputs: BySubject, tree: Tree) -> None:
     """Add to the tree of a report what its links in /dev/disk/by-path and its firmware tell about connections."""
     sessions: dict[str, int] = {}
     for disk, port in capture.ports.items():
@@ -139,18 +137,17 @@ def add_connections(capture: Capture, outputs: _Outputs, tree: Tree) -> None:
         tree.add("firmware/acpi/tables/NBFT")
 
 
-def storages_of(node: str, outputs: _Outputs) -> tuple[tuple[str, str, dict[str, str]], ...]:
+def storages_of(node: str, outputs: BySubject) -> tuple[tuple[str, str, dict[str, str]], ...]:
     """Return name, type and targets of the storages of Proxmox VE on a node, except those that lie on LUNs."""
     if not (files := outputs.get(BOOT + _STORAGES)):
         return ()
-    found = tuple(
-        (each.id, each.kind[:64], {key: each.properties.get(key, "") for key in _TARGETS.get(each.kind, ())})
-        for each in storagecfg.parse(files[0].text[: 1 << 20]).storages.values()
-        if each.kind not in storagecfg.KINDS
-        and not each.disabled
-        and (each.nodes is None or node.partition(".")[0] in each.nodes)
-    )
-    return found or (("local", "dir", {}),)  # every node has it, so no storages means unknown ones
+    storages = []
+    for storage in storagecfg.parse(files[0].text[: 1 << 20]).storages.values():
+        is_on_node = storage.nodes is None or node.partition(".")[0] in storage.nodes
+        if is_on_node and not storage.disabled and storage.kind not in storagecfg.KINDS:
+            targets = {key: storage.properties.get(key, "") for key in _TARGETS.get(storage.kind, ())}
+            storages.append((storage.id, storage.kind[:64], targets))
+    return tuple(storages) or (("local", "dir", {}),)  # every node has it, so no storages means unknown ones
 
 
 def as_storages(capture: Capture) -> Storages:

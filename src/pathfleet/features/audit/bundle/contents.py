@@ -9,9 +9,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.maps.maps import Map
-from pathfleet.features.audit.bundle.model import Capture, Output
+from pathfleet.features.audit.bundle.model import BySubject, Capture
 from pathfleet.features.audit.bundle.users import luns_by_layer, open_counts
-from pathfleet.features.audit.maps.subsystems import with_disk
+from pathfleet.features.audit.maps.subsystems import with_disks
 from pathfleet.features.audit.sysfs import volumes
 from pathfleet.features.audit.sysfs.tree import Tree
 from pathfleet.system.maps.sysfs import Sysfs
@@ -33,9 +33,9 @@ def with_contents(capture: Capture, sysfs: Sysfs, mounts: Mounts, printed: str) 
     return replace(capture, contents=tuple(read_objects(sysfs, devices, entries, printed)))
 
 
-def with_listed_contents(capture: Capture, outputs: Mapping[str, Sequence[Output]]) -> Capture:
+def with_listed_contents(capture: Capture, outputs: BySubject) -> Capture:
     """Return the capture of a report or paste with the objects that `lsblk`, `mount` and `findmnt` show."""
-    named = replace(capture, namespaces=tuple(map(with_disk, capture.namespaces)))
+    named = with_disks(capture)
     tree = Tree()
     volumes.add_stacks(outputs, named, tree)
     entries = []

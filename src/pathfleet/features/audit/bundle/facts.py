@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -15,11 +15,11 @@ from pathfleet.core.config.reservations import HIDDEN
 from pathfleet.core.facts.boot.facts import ISCSI
 from pathfleet.core.facts.node_facts import ConfFile, NodeFacts
 from pathfleet.core.maps.health import usable
-from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.maps.maps import Daemon, Map
 from pathfleet.core.maps.siblings import unscanned
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.features.audit.bundle import boot
-from pathfleet.features.audit.bundle.model import Capture, Output, paths
+from pathfleet.features.audit.bundle.model import BySubject, Capture, Output, paths
 from pathfleet.features.audit.maps import messages, subsystems
 from pathfleet.features.audit.sources.inputs import FILE
 from pathfleet.features.audit.sysfs import pools, volumes
@@ -45,68 +45,110 @@ _SESSIONS: Final = re.compile(r"Host Number|No active sessions")
 _WATCHERS: Final = ("sbd.service", "sanlock.service")
 
 
-def of_outputs(
-    capture: Capture,
-    outputs: Mapping[str, Sequence[Output]],
-    tree: Tree,
-    config: str,
-    mounts: tuple[Mounts, str | None],
+def with_facts_from(
+    capture: Capture, outputs: BySubject, tree: Tree, config: str, mounts: tuple[Mounts, str | None]
 ) -> Capture:
-    """Return a capture with the facts that the outputs of its source have."""
+    """Return a capture with the facts that its source shows. `config` is the reply to `show config`."""
     is_script = "daemon" in outputs
-    has_uses = "lsblk" in outputs or "mounted" in outputs
-    if not is_script and (has_uses or "pvs" in outputs):
-        mounts = (volumes.add_disks(outputs, capture, tree), None if has_uses else mounts[1])
-    has_pools = tree.names(POOLS) is not None if is_script else pools.add_pools(outputs, capture, tree)
-    texts = {subject: each[0].text for subject, each in outputs.items() if subject.startswith(FILE)}
-    listed = texts.pop(_WWIDS, None)
-    names = sorted(texts, key=lambda name: ("/conf.d/" in name, os.fsencode(name)))[:_FILES_LIMIT]
-    files = tuple(ConfFile(name.removeprefix(FILE), texts[name]) for name in names if len(texts[name]) <= _FILE_LIMIT)
-    at_boot = boot.files_of(capture, outputs)
-    told = Outputs(
+    if is_script:
+        shows_all_pools = tree.names(POOLS) is not None
+    else:
+        if _shows_uses(outputs):
+            mounts = volumes.add_disks(outputs, capture, tree), None
+        elif "pvs" in outputs:  # it names disks, but no mounts
+            mounts = volumes.add_disks(outputs, capture, tree), mounts[1]
+        shows_all_pools = pools.add_pools(outputs, capture, tree)
+    given = Outputs(
         capture.daemon.value,
         maps=capture.maps if capture.maps or capture.daemon is Daemon.RUNNING else None,
         version=capture.release,
         effective=config or None,
-        shown={wwid: values for values, of in capture.settings for wwid in of},
+        shown=capture.settings_by_wwid,
         lvm=volumes.lvm(outputs),
-        files=files,
-        wwids=None if listed is None else tuple(sorted(wwids.entries(listed.encode(errors="replace")))),
+        files=_conf_files(outputs),
+        wwids=_listed_wwids(outputs),
         mounts=mounts,
-        boot=at_boot if is_script else None,
+        boot=boot.files_of(capture, outputs),
         failover=FailoverFiles(tree.interfaces, _keys(outputs.get("failover", ())) | _sysctls(outputs)),
-        guest_disks=lambda: {line for output in outputs.get("guest-disks", ()) for _, line in output.lines()},
+        guest_disks=lambda: _guest_disks(outputs),
     )
-    facts = _queueing(facts_of(capture.node, capture.time or 0, tree, told), capture)
-    if not is_script:  # only that lists all disks
-        facts = replace(facts, dead_disks=(), unnamed_disks=())
-    if not (is_script or has_uses or facts.lvm):
-        facts = replace(facts, disks=None)
-    if at_boot and not is_script:  # the other facts must not take these additions for the kernel's own
-        boot.add_connections(capture, outputs, tree)
-        named = replace(capture, namespaces=tuple(map(subsystems.with_disk, capture.namespaces)))
-        facts = with_boot(facts, tree, at_boot, volumes.add_stacks(outputs, named, tree), named.namespaces)
-    if not is_script:
-        facts = _of_listings(facts, capture, outputs, tree)
-    capture = replace(capture, storages=boot.storages_of(capture.node, outputs))
+    facts = _read_facts(capture, tree, given) if is_script else _read_partial_facts(capture, outputs, tree, given)
+    has_unread_pool = "zpool" not in outputs and any(gap.kind == Unread.ZFS for gap in facts.unexamined)
+    if has_unread_pool or (not shows_all_pools and unclaimed(facts.disks or (), facts.maps or ())):
+        capture = replace(capture, lacks=(*capture.lacks, "zfs"))
     small_maps = messages.small_maps((*outputs.get("maps", ()), *outputs.get("pvs", ())), capture.maps)
-    capture = replace(capture, messages=(*capture.messages, *small_maps))
-    has_files = len(files) == len(texts) and bool(files or "etc" in outputs) and "unreadable" not in outputs
-    is_unsure = "zpool" not in outputs and any(gap.kind == Unread.ZFS for gap in facts.unexamined)
+    capture = replace(
+        capture,
+        storages=boot.storages_of(capture.node, outputs),
+        messages=(*capture.messages, *small_maps),
+        lacks=(*capture.lacks, *_missing_facts(capture, outputs, tree, given, facts)),
+    )
+    return with_facts(capture, facts)
+
+
+def _shows_uses(outputs: BySubject) -> bool:
+    return "lsblk" in outputs or "mounted" in outputs
+
+
+def _conf_subjects(outputs: BySubject) -> list[str]:
+    """Return the subjects of the configuration files, with the drop-ins last."""
+    subjects = (subject for subject in outputs if subject.startswith(FILE) and subject != _WWIDS)
+    return sorted(subjects, key=lambda subject: ("/conf.d/" in subject, os.fsencode(subject)))
+
+
+def _conf_files(outputs: BySubject) -> tuple[ConfFile, ...]:
+    """Return the configuration files that are within the limits."""
+    subjects = _conf_subjects(outputs)[:_FILES_LIMIT]
+    files = (ConfFile(subject.removeprefix(FILE), outputs[subject][0].text) for subject in subjects)
+    return tuple(file for file in files if len(file.text) <= _FILE_LIMIT)
+
+
+def _listed_wwids(outputs: BySubject) -> tuple[str, ...] | None:
+    if _WWIDS not in outputs:
+        return None
+    return tuple(sorted(wwids.entries(outputs[_WWIDS][0].text.encode(errors="replace"))))
+
+
+def _guest_disks(outputs: BySubject) -> set[str]:
+    return {line for output in outputs.get("guest-disks", ()) for _, line in output.lines()}
+
+
+def _read_facts(capture: Capture, tree: Tree, given: Outputs) -> NodeFacts:
+    return _queueing(facts_of(capture.node, capture.time or 0, tree, given), capture)
+
+
+def _read_partial_facts(capture: Capture, outputs: BySubject, tree: Tree, given: Outputs) -> NodeFacts:
+    """Return the facts of a report or a paste, which has only a part of sysfs."""
+    facts = _read_facts(capture, tree, replace(given, boot=None))
+    facts = replace(facts, dead_disks=(), unnamed_disks=())  # only the script lists all disks
+    if not (_shows_uses(outputs) or facts.lvm):
+        facts = replace(facts, disks=None)
+    if given.boot:  # this comes late, so that the other facts do not take these additions for the kernel's own
+        boot.add_connections(capture, outputs, tree)
+        named = subsystems.with_disks(capture)
+        facts = with_boot(facts, tree, given.boot, volumes.add_stacks(outputs, named, tree), named.namespaces)
+    return _with_missing_paths(facts, capture, outputs, tree)
+
+
+def _missing_facts(capture: Capture, outputs: BySubject, tree: Tree, given: Outputs, facts: NodeFacts) -> list[str]:
+    """Return the keys of LACKS for the facts that a source does not show."""
+    is_script = "daemon" in outputs
+    has_looked_for_files = (given.files or "etc" in outputs) and "unreadable" not in outputs
+    has_all_files = has_looked_for_files and len(given.files) == len(_conf_subjects(outputs))
+    has_watcher = given.boot and "enabled" in map(given.boot.units.get, _WATCHERS)
     lacks = {
-        "zfs": is_unsure or (not has_pools and unclaimed(facts.disks or (), facts.maps or ())),
         "limits": is_script and capture.maps and not tree.text("limits"),
-        "uses": facts.disks is None or mounts[1],
+        "uses": facts.disks is None or given.mounts[1],
         "lvm": facts.lvm is None,
-        "files": not has_files or capture.kind == "pvereport",
+        "files": not has_all_files or capture.kind == "pvereport",
         "identity": capture.maps and not is_script,
         "answers": capture.maps,
-        "failover": at_boot and not is_script and "enabled" in map(at_boot.units.get, _WATCHERS),
+        "failover": has_watcher and not is_script,
     }
-    return with_facts(replace(capture, lacks=(*capture.lacks, *(key for key, does in lacks.items() if does))), facts)
+    return [key for key, applies in lacks.items() if applies]
 
 
-def _of_listings(facts: NodeFacts, capture: Capture, outputs: Mapping[str, Sequence[Output]], tree: Tree) -> NodeFacts:
+def _with_missing_paths(facts: NodeFacts, capture: Capture, outputs: BySubject, tree: Tree) -> NodeFacts:
     """Return the facts with the paths that are known to be missing, although the source has only a part of sysfs."""
     has_sessions = any(_SESSIONS.search(output.text) for output in outputs.get("sessions", ()))
     if found := with_pathless(facts, tree, tree.interfaces if has_sessions else {}).pathless:
@@ -127,7 +169,7 @@ def _keys(outputs: Sequence[Output]) -> dict[str, str]:
     return {path: "\n".join(of) for path, of in lines.items()}
 
 
-def _sysctls(outputs: Mapping[str, Sequence[Output]]) -> dict[str, str]:
+def _sysctls(outputs: BySubject) -> dict[str, str]:
     """Return the settings of interfaces in `sysctl -a` by path. It prints a slash for the dot of a VLAN."""
     found = (each for output in outputs.get("sysctl", ()) for each in _SYSCTL.findall(output.text))
     return {f"/proc/sys/net/ipv4/conf/{name.replace('/', '.')}/{key}": value for name, key, value in found}
@@ -135,7 +177,7 @@ def _sysctls(outputs: Mapping[str, Sequence[Output]]) -> dict[str, str]:
 
 def _queueing(facts: NodeFacts, capture: Capture) -> NodeFacts:
     """Return facts in which the settings tell how long a map of a listing queues I/O. Its features do not."""
-    settings = {wwid: values for values, wwids in capture.settings for wwid in wwids}
+    settings = capture.settings_by_wwid
     maps = []
     for map_ in facts.maps or ():
         values = settings.get(map_.wwid, {})
@@ -185,19 +227,18 @@ def of_capture(capture: Capture) -> NodeFacts:
     tree = Tree()
     for device, state in capture.access.items():
         tree.write(f"block/{device}/device", access_state=state)
-    shown = {wwid: values for values, of in capture.settings for wwid in of}
-    told = Outputs(capture.daemon.value, maps=capture.maps, version=capture.release, shown=shown)
-    facts = _queueing(facts_of(capture.node, capture.time or 0, tree, told), capture)
-    slow = (
-        each.uuid
-        for each in capture.namespaces
-        if all(usable(path) and path.chk_st == "non-optimized" for path in paths(each))
-    )
+    given = Outputs(capture.daemon.value, maps=capture.maps, version=capture.release, shown=capture.settings_by_wwid)
+    facts = _read_facts(capture, tree, given)
+    non_optimized = (namespace.uuid for namespace in capture.namespaces if _is_non_optimized(namespace))
     return replace(
         facts,
         disks=None,
         unnamed_disks=(),
         unexamined=(),
         settings=capture.settings,
-        non_optimized=(*facts.non_optimized, *slow),
+        non_optimized=(*facts.non_optimized, *non_optimized),
     )
+
+
+def _is_non_optimized(namespace: Map) -> bool:
+    return all(usable(path) and path.chk_st == "non-optimized" for path in paths(namespace))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -195,6 +195,16 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
         return (*self.maps, *self.namespaces)
 
     @property
+    def path_devices(self) -> set[str]:
+        """The disks that are paths of its maps."""
+        return {path.dev for path in paths(*self.maps)}
+
+    @property
+    def settings_by_wwid(self) -> dict[str, dict[str, str]]:
+        """The settings of each map."""
+        return {wwid: values for values, wwids in self.settings for wwid in wwids}
+
+    @property
     def with_alua(self) -> set[str]:
         """The WWIDs of the maps for which a listing shows the ALUA handler."""
         return {wwid for values, wwids in self.settings if values.get("hwhandler") == "1 alua" for wwid in wwids}
@@ -219,6 +229,10 @@ class Output(Struct, frozen=True):
     def at(self, line: int, what: str) -> str:
         """Return a complaint with its place."""
         return f"{self.file}{', ' if self.file else ''}line {line}: {what}"
+
+
+#: The outputs of one host by their subject, such as `maps`.
+BySubject = Mapping[str, Sequence[Output]]
 
 
 def paths(*maps: Map) -> list[Path]:

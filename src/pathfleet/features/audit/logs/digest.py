@@ -136,11 +136,8 @@ class _Group:
             return 3
         if self.has_ended and (not self._has_effects or all(event.is_former for event in self.events)):
             return 2
-        is_vague = self.may_be_local or self.kind.name in (
-            "port-not-serving",
-            "path-request-failed",
-            STOPPED_SOMEWHERE,
-        )
+        vague_kinds = ("port-not-serving", "path-request-failed", STOPPED_SOMEWHERE)
+        is_vague = self.may_be_local or self.kind.name in vague_kinds
         is_vague |= bool(self.kind.pasted) and self.kind.role == "symptom"
         return 1 if is_vague or self.kind.role == "harm" else 0
 
@@ -175,9 +172,8 @@ def _without_noise(events: Sequence[Event]) -> list[Event]:
     losses = _Times(event for event in events if event.kind in _LOSSES)
     needed_requests = _Times(event for event in events if event.operation and event.code == "critical target")
     refusals = _Times(event for event in events if is_unsupported(event))
-    failures = _Times(
-        event for event in events if event.kind in (*_LOSSES, *_OF_PATHS, "request-failed", "contact-lost")
-    )
+    failure_kinds = (*_LOSSES, *_OF_PATHS, "request-failed", "contact-lost")
+    failures = _Times(event for event in events if event.kind in failure_kinds)
     failed_paths = _Times(event for event in events if event.kind == "path-failed")
 
     def is_noise(event: Event) -> bool:

@@ -20,7 +20,7 @@ from pathfleet.core.report.log import VERSION, NodeLog
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.features.audit.bundle.model import Capture, paths
-from pathfleet.features.audit.maps.subsystems import WHOLE, with_disk
+from pathfleet.features.audit.maps.subsystems import WHOLE, with_disks
 from pathfleet.features.audit.sysfs.tree import Tree
 from pathfleet.system.maps.sysfs import Sysfs
 
@@ -104,7 +104,7 @@ class _Devices:
     """What the names in messages stand for at the time of a capture."""
 
     def __init__(self, capture: Capture, sysfs: Sysfs | None, booted: int | None) -> None:
-        luns = (*capture.maps, *map(with_disk, capture.namespaces))
+        luns = with_disks(capture).luns
         volumes = {volume.device: Device(volume.luns) for volume in capture.volumes if volume.luns}
         self._listed = volumes | devices_of(luns, capture.ports)
         self._sysfs = sysfs or Tree()

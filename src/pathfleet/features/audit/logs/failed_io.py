@@ -100,8 +100,8 @@ def _stops_by_state(capture: Capture, events: Sequence[Event]) -> list[Event]:
     """Return the stops that only the state of a host shows, at the time of the last message about such a stop."""
     times = (event.last for event in events if event.kind == STOPPED_SOMEWHERE and not event.is_former)
     time = max(filter(None, times), default=None)
-    current = (event for event in events if event.luns and not (event.is_over or event.is_former))
-    logged = {event.device for event in current if event.kind == STOPPED}
+    current = (event for event in events if not (event.is_over or event.is_former))
+    logged = {event.device for event in current if event.kind == STOPPED and event.luns}
     unlogged = (stop for stop in capture.stops if stop.device not in logged)
     return [Event(STOPPED, stop.device, first=time, last=time, luns=stop.luns) for stop in unlogged]
 
@@ -120,16 +120,19 @@ class _Log:
         self._events += _stops_by_state(capture, events)
         self._errors = possible_errors(self._events)
         self._capture = capture = _with_mounted_volumes(capture)
-        self._as_of = as_of or max((event.last or 0 for event in events if not event.is_former), default=0)
+        times = (event.last or 0 for event in events if not event.is_former)
+        self._as_of = as_of or max(times, default=0)
         self._users = users_in(capture)
         self._places = {file_system.device: file_system.name for file_system in self._users.file_systems}
         unmounted = {volume.device for volume in capture.volumes if volume.place == ""}
-        stops = (event for event in self._events if event.kind == STOPPED and not event.is_over)
-        self._stops = [stop for stop in stops if stop.device not in unmounted]
+        self._stops = [stop for stop in self._of_kind(STOPPED) if not stop.is_over and stop.device not in unmounted]
         self._harmed = {event.device for event in self._events if kind_of(event).role == "harm"}
-        self._mountings = [event for event in self._events if event.kind == MOUNT_CHANGED]
-        self._outages = [event for event in self._events if event.kind in ("no-path-left", "queueing-ended")]
-        self._refusals = [event for event in self._events if event.kind == NOT_SERVING]
+        self._mountings = self._of_kind(MOUNT_CHANGED)
+        self._outages = self._of_kind("no-path-left", "queueing-ended")
+        self._refusals = self._of_kind(NOT_SERVING)
+
+    def _of_kind(self, *kinds: str) -> list[Event]:
+        return [event for event in self._events if event.kind in kinds]
 
     def hits(self, pathless: set[str]) -> tuple[list[_Hit], list[_Hit]]:
         """Return the recent and the earlier errors with their users. LUNs without a path have their own problem."""
@@ -185,10 +188,11 @@ class _Log:
         devices = {error.harm.device for error, _ in hits if error.harm in self._stops}
         failure = failure_of(hits)
         refusals = (refusal for error, _ in hits for refusal in self._refusing_ports(error))
+        stopped = sorted(self._places.get(device, f"/dev/{device}") for device in devices)
         return replace(
             failure,
             events=joined_events((*failure.events, *refusals)),
-            stopped=tuple(sorted(self._places.get(device, f"/dev/{device}") for device in devices)),
+            stopped=tuple(stopped),
             has_cluster_stop=any(stop.device in devices and stop.is_clustered for stop in self._capture.stops),
             lost_paths=any(self._had_no_path(error) for error, _ in hits),
         )
@@ -218,7 +222,8 @@ class _Log:
         last = error.harm.last
         if error.harm.is_over or last is None:
             return error.harm.is_over
-        later = [event for event in self._mountings if error.lun in event.luns and (event.last or 0) > last]
+        mountings = (event for event in self._mountings if error.lun in event.luns)
+        later = [event for event in mountings if (event.last or 0) > last]
         if not users:  # another volume of the LUN proves nothing
             return any(event.device in self._harmed for event in later)
         places = {self._places.get(event.device) for event in later}

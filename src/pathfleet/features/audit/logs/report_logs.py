@@ -6,7 +6,7 @@ An archive is read once, and the date can come after a log. So each log becomes 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 import msgspec
@@ -17,7 +17,7 @@ from pathfleet.core.logs.kinds import kind_of
 from pathfleet.core.logs.lines import LineReader
 from pathfleet.core.logs.tally import Tally
 from pathfleet.core.report.log_events import Event
-from pathfleet.features.audit.bundle.model import Output
+from pathfleet.features.audit.bundle.model import BySubject, Output
 from pathfleet.features.audit.logs.overlap import Excerpt, HostLog, Origin, best_first, joined
 
 #: The subject of an output with an excerpt as JSON.
@@ -36,8 +36,6 @@ _LINE_LIMIT: Final = 1024
 _UPTIME: Final = re.compile(r" up +(?:(\d{1,5}) days?,? +)?(?:(\d\d?):)?(\d\d?)(?: min)?,")
 _TIME_OF_DAY: Final = re.compile(r"(\d\d?):(\d\d):\d\d(?: ([AP])M)?")
 _HOUR, _DAY = 3600, 86400
-
-_Outputs = Mapping[str, Sequence[Output]]
 
 
 class Excerpter:
@@ -100,7 +98,7 @@ def _within_limit(events: Sequence[Event]) -> tuple[Event, ...]:
     return tuple(event for event in events if event in kept)
 
 
-def read(outputs: _Outputs, now: int | None) -> HostLog | None:
+def read(outputs: BySubject, now: int | None) -> HostLog | None:
     """Return the log of a report that was made at `now`, None if it has none."""
     excerpts = best_first(msgspec.json.decode(output.text, type=Excerpt) for output in outputs.get(EXCERPT, ()))
     if not excerpts:
@@ -123,7 +121,7 @@ def _dated(excerpt: Excerpt, clock: Clock, booted: int | None) -> Excerpt:
     return replace(excerpt, events=tuple(events), end=clock.dated(excerpt.end, booted))
 
 
-def _booted(outputs: _Outputs, now: int) -> int | None:
+def _booted(outputs: BySubject, now: int) -> int | None:
     for output in outputs.get("uptime", ()):
         if match := re.search(r"^btime (\d{1,10})$", output.text, re.MULTILINE):
             return int(match[1])
@@ -131,7 +129,7 @@ def _booted(outputs: _Outputs, now: int) -> int | None:
     return None if uptime is None else max(now - uptime, 0)
 
 
-def _uptime(outputs: _Outputs) -> int | None:
+def _uptime(outputs: BySubject) -> int | None:
     for output in outputs.get("uptime", ()):
         if match := _UPTIME.search(output.text[:_LINE_LIMIT]):
             days, hours, minutes = map(int, match.groups("0"))
@@ -139,7 +137,7 @@ def _uptime(outputs: _Outputs) -> int | None:
     return None
 
 
-def _utc_offset(outputs: _Outputs, now: int) -> int:
+def _utc_offset(outputs: BySubject, now: int) -> int:
     """Return the host's zone, to half an hour. Its name is ambiguous, but the local time of day tells it."""
     for output in (*outputs.get("date", ()), *outputs.get("uptime", ())):
         match = _TIME_OF_DAY.search(output.text[:_LINE_LIMIT])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from email.utils import parsedate
 from typing import Final, NamedTuple
 
@@ -62,48 +62,85 @@ class _Lun(NamedTuple):
         return these == those
 
 
+class _Series:
+    """The listings of one host, taken in their order. `counted` has those since the last one of all maps."""
+
+    def __init__(self) -> None:
+        self.luns: dict[str, _Lun] = {}
+        self.counted: list[_Listing] = []
+        #: By WWID: the most working paths that a listing has shown, and the name of the map.
+        self.most_working: dict[str, tuple[int, str]] = {}
+        self.contradictions: list[str] = []
+        self.is_revised = False
+
+    def take(self, listing: _Listing) -> None:
+        """Take the next listing. One of all maps replaces the earlier ones, and any other adds to them."""
+        output = listing.output
+        new = listing.luns
+        old = self._covered(output, new)
+        if _is_same(old, new, listing, self.counted):
+            new |= {wwid: lun for wwid, lun in old.items() if lun.detail > new[wwid].detail}
+        elif output.is_later:
+            self.is_revised = True
+        else:
+            self.contradictions.append(output.at(output.line, _DIFFER))
+        if output.scope == "all":
+            self.luns = {}
+            self.counted = []
+        if output.scope != "changed":
+            for wwid, lun in new.items():
+                working = sum(path.dm_st == "active" for path in paths(lun.map))
+                self.most_working[wwid] = max(self.most_working.get(wwid, (0, "")), (working, lun.map.name))
+        self.luns |= new
+        self.counted.append(listing)
+
+    def _covered(self, output: Listed, new: Mapping[str, _Lun]) -> dict[str, _Lun]:
+        """Return the earlier LUNs that a new listing is compared with."""
+        if output.scope != "all":
+            return {wwid: self.luns[wwid] for wwid in new if wwid in self.luns}
+        if all(listing.output.scope == "changed" for listing in self.counted):
+            return {}  # a command that changes maps prints them before the kernel has them
+        return self.luns
+
+    def merged(self, later_troubles: Iterable[str]) -> Topology:
+        """Return the listings as one, without the LUNs that are in doubt."""
+        doubts = {doubt.wwid: doubt for doubt in _vanished(self.most_working, self.luns, self.counted[-1].output)}
+        troubles = [*self.contradictions, *later_troubles]
+        for topology, _ in self.counted:
+            doubts |= {doubt.wwid: doubt for doubt in topology.doubts}
+            if topology.trouble and not topology.doubts:
+                troubles.append(topology.trouble)
+        merged = _merged(self.luns, [*doubts.values()], next(iter(troubles), None))
+        merged.is_revised = self.is_revised
+        merged.differs = bool(self.contradictions) or any(topology.differs for topology, _ in self.counted)
+        return merged
+
+
 def current(read: Sequence[tuple[Topology, Output]]) -> tuple[Topology, list[Output]]:
     """Return the maps of a host, and the outputs that count. Listings of single maps add up.
 
     A later listing replaces an earlier one. They must agree if they can be from one moment or from two hosts.
     """
-    every = [
-        _Listing(found, of if isinstance(of, Listed) else Listed(of.text, of.file, of.line)) for found, of in read
-    ]
-    useful = [place for place, each in enumerate(every) if each.is_useful]
-    if not (useful and every[1:]):
-        chosen = [each for each in every if each.output.scope != "filtered"] or every
-        return chosen[-1].found if chosen else Topology(), [each.output for each in chosen]
-    luns, counted, most = dict[str, _Lun](), list[_Listing](), dict[str, tuple[int, str]]()
-    troubles, first, is_revised = list[str](), 0, False
+    if not read:
+        return Topology(), []
+    listings = [_Listing(topology, _as_listed(output)) for topology, output in read]
+    useful = [place for place, listing in enumerate(listings) if listing.is_useful]
+    if len(listings) == 1 or not useful:
+        unfiltered = [listing for listing in listings if listing.output.scope != "filtered"] or listings
+        return unfiltered[-1].found, [listing.output for listing in unfiltered]
+    series = _Series()
+    first_current = 0
     for place in useful:
-        listing = every[place]
-        new, output = listing.luns, listing.output
-        if output.scope == "all" and all(each.output.scope == "changed" for each in counted):
-            luns = {}
-        old = luns if output.scope == "all" else {wwid: luns[wwid] for wwid in new if wwid in luns}
-        if _is_same(old, new, listing, counted):
-            new |= {wwid: each for wwid, each in old.items() if each.detail > new[wwid].detail}
-        elif output.is_later:
-            is_revised = True
-        else:
-            troubles.append(output.at(output.line, _DIFFER))
-        if output.scope == "all":
-            luns, counted, first = {}, [], place if output.is_later else first
-        for wwid, lun in new.items() if output.scope != "changed" else ():
-            working = sum(each.dm_st == "active" for each in paths(lun.map))
-            most[wwid] = max(most.get(wwid, (0, "")), (working, lun.map.name))
-        luns |= new
-        counted.append(listing)
-    differs = bool(troubles) or any(listing.found.differs for listing in counted)
-    doubts = {each.wwid: each for each in _vanished(most, luns, counted[-1].output)}
-    doubts |= {each.wwid: each for listing in counted for each in listing.found.doubts}
-    if isinstance(read[0][1], Listed):
-        troubles += _afterwards(luns, every[useful[-1] + 1 :])
-    troubles += (each.found.trouble for each in counted if each.found.trouble and not each.found.doubts)
-    found = _merged(luns, [*doubts.values()], next(iter(troubles), None))
-    found.is_revised, found.differs = is_revised, differs
-    return found, [each.output for each in every[first:]]
+        series.take(listings[place])
+        if listings[place].output.scope == "all" and listings[place].output.is_later:
+            first_current = place
+    is_session = isinstance(read[0][1], Listed)  # the outputs of a report have no order in time
+    later_troubles = _afterwards(series.luns, listings[useful[-1] + 1 :]) if is_session else ()
+    return series.merged(later_troubles), [listing.output for listing in listings[first_current:]]
+
+
+def _as_listed(output: Output) -> Listed:
+    return output if isinstance(output, Listed) else Listed(output.text, output.file, output.line)
 
 
 def of_subsystems(old: Output, new: Listed) -> str | None:

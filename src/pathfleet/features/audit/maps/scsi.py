@@ -54,7 +54,8 @@ def on_one_adapter(capture: Capture) -> Iterator[str]:
 def _is_sas(map_: Map, capture: Capture) -> bool:
     """Return whether a port or the model of the array, such as `MSA 2040 SAS`, shows SAS."""
     ports = (capture.ports.get(path.dev) for path in paths(map_))
-    return any(port and port.transport == "sas" for port in ports) or "SAS" in (map_.prod or "").split()
+    model = map_.prod or ""
+    return any(port and port.transport == "sas" for port in ports) or "SAS" in model.split()
 
 
 def on_one_host(capture: Capture) -> dict[str, str]:
@@ -135,7 +136,7 @@ def _holds_for_all(cause: CauseEntry, luns_of: Callable[[str], frozenset[str]]) 
 
 def paths_of_siblings(capture: Capture) -> dict[str, int]:
     """Return the usual number of paths for each LUN that has only some ways of the other LUNs of its array."""
-    if capture.kind in ("script", "ssh", "node"):  # their ports show what matters, as those of an agent do
+    if capture.knows_all_devices:  # its ports show what matters, as those of an agent do
         return {}
     ways = {map_.uuid: frozenset([way_of(path, capture.ports) for path in paths(map_)]) for map_ in capture.maps}
     usual = Counter(each for each in ways.values() if len(each) > 1 and "" not in each)
@@ -190,6 +191,12 @@ def causes(capture: Capture) -> Iterator[CauseEntry]:
     """Yield the LUNs that fail although their ways work, unless the ports tell it."""
     if capture.unread or capture.unchecked_maps or all(map(usable, paths(*capture.maps))):
         return
+    yield from _not_presented(capture)
+    yield from _renumbered(capture)
+
+
+def _not_presented(capture: Capture) -> Iterator[CauseEntry]:
+    """Yield one cause for the LUNs whose paths all fail on ways that work for other LUNs."""
     works = {way_of(path, capture.ports) for path in paths(*capture.maps) if usable(path)} - {""}
 
     def is_unserved(map_: Map) -> bool:
@@ -201,22 +208,24 @@ def causes(capture: Capture) -> Iterator[CauseEntry]:
         disks = listed((path.dev for path in paths(*lost)), _DISKS_NAMED)
         effect = f"{count(len(lost), 'LUN')} on {capture.node} {verb} no path: I/O fails or is queued."
         effect += f" Other LUNs work over the same SCSI hosts and targets. Failed: {disks}."
-        names = {"MAP": lost[0].name, "DISK": next(iter(paths(lost[0]))).dev} if len(lost) == 1 else {}
+        names = {"MAP": lost[0].name, "DISK": paths(lost[0])[0].dev} if len(lost) == 1 else {}
         remove = worded([step(REMOVE_DELETED)], names)
         remedy = f"Map {'it' if len(lost) == 1 else 'them'} there again on the array. {remove}"
         yield _cause(capture, lost, f"{subject} not presented to {capture.node}", effect, remedy)
-    stale = {map_.uuid: found for map_ in capture.maps if (found := stale_disks(map_, capture.ports))}
-    # a LUN with other failed paths needs their problem too
-    moved = [
-        map_
-        for map_ in capture.maps
-        if map_.uuid in stale and all(usable(path) or path.dev in stale[map_.uuid] for path in paths(map_))
-    ]
-    if moved:
+
+
+def _renumbered(capture: Capture) -> Iterator[CauseEntry]:
+    """Yield one cause for the LUNs whose only failed paths are disks with a former LUN number."""
+    stale = {map_.uuid: disks for map_ in capture.maps if (disks := stale_disks(map_, capture.ports))}
+
+    def has_other_failure(map_: Map) -> bool:  # such a LUN needs the problem of those paths too
+        return any(not usable(path) and path.dev not in stale[map_.uuid] for path in paths(map_))
+
+    if moved := [map_ for map_ in capture.maps if map_.uuid in stale and not has_other_failure(map_)]:
         subject = f"LUN {moved[0].name} has" if len(moved) == 1 else f"{len(moved)} LUNs have"
-        disks = listed((disk for map_ in moved for disk in stale[map_.uuid]), _DISKS_NAMED)
+        named = listed((disk for map_ in moved for disk in stale[map_.uuid]), _DISKS_NAMED)
         delete = worded([step("`echo 1 > /sys/block/DISK/device/delete`")], {"DISK": stale[moved[0].uuid][0]})
-        remedy = f"Delete each of the stale disks {disks}, as with {delete}."
+        remedy = f"Delete each of the stale disks {named}, as with {delete}."
         effect = "The paths with the old number have failed. The array may give that number to another LUN."
         yield _cause(capture, moved, f"{subject} a new LUN number on {capture.node}", effect, remedy)
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from pathfleet.core.maps import nvme
 from pathfleet.core.maps.maps import Map, PathGroup
 from pathfleet.errors import CannotTell
-from pathfleet.features.audit.bundle.model import OBJECTS_LIMIT, Doubt, Output, paths
+from pathfleet.features.audit.bundle.model import OBJECTS_LIMIT, Capture, Doubt, Output, paths
 from pathfleet.features.audit.outputs.wrapped_search import PAGER, Pasted, omission, run, unwrapped, word
 from pathfleet.features.audit.sysfs.tree import Tree
 
@@ -165,12 +165,15 @@ def _add(listed: _Listed, tree: Tree, *, has_paths: bool) -> None:
                 tree.write(device, ana_state=nvme.NO_ANA)
 
 
-def lost(tree: Tree) -> tuple[nvme.Namespace, ...]:
-    """Return the subsystems that have lost all their controllers."""
-    return tuple(
+def with_lost(capture: Capture, tree: Tree) -> Capture:
+    """Return a capture with a row for each subsystem that has lost all its controllers."""
+    present = {namespace.subsystem.nqn for namespace in capture.namespaces}
+    lost = (
         nvme.Namespace(WHOLE + nqn, WHOLE + nqn, path_groups=(PathGroup(),), subsystem=nvme.Subsystem(nqn, None, ()))
         for nqn in dict.fromkeys(tree.lost)
+        if nqn not in present
     )
+    return replace(capture, namespaces=(*capture.namespaces, *lost))
 
 
 def lacks_ana(namespace: nvme.Namespace) -> bool:
@@ -227,7 +230,8 @@ def _text(pasted: Pasted) -> tuple[list[_Listed], list[Doubt]]:
             found[-1].doubt, rest = found[-1].doubt or why, end
         is_inside = bool(following and following["controller"])
         why = _suspect(pasted, rest, end, inside=is_inside)
-        if not (why or following) and part["controller"] and (_is_begun(text[rest:]) or PAGER.search(text, rest)):
+        is_last_controller = part["controller"] and not following
+        if is_last_controller and not why and (_is_begun(text[rest:]) or PAGER.search(text, rest)):
             why = pasted.at(len(text), "the text is cut off")
         found[-1].doubt = found[-1].doubt or why
     return found, [Doubt(gap)] if gap else []
@@ -271,17 +275,19 @@ def _is_begun(text: str) -> bool:
     return bool(start) and any(each.startswith(start) for each in ("nvme-subsys", *nvme.SERVING, *nvme.REFUSING))
 
 
-def with_disk(namespace: nvme.Namespace) -> nvme.Namespace:
-    """Return a namespace with the name of its disk, which that of each path contains."""
-    names = (re.sub(r"c[0-9]+", "", path.dev) for path in paths(namespace))
-    return replace(namespace, sysfs=namespace.sysfs or next(names, ""))
+def with_disks(capture: Capture) -> Capture:
+    """Return a capture whose namespaces have the name of their disk, which that of each path contains."""
+    namespaces = []
+    for namespace in capture.namespaces:
+        names = (re.sub(r"c[0-9]+", "", path.dev) for path in paths(namespace))
+        namespaces.append(replace(namespace, sysfs=namespace.sysfs or next(names, "")))
+    return replace(capture, namespaces=tuple(namespaces))
 
 
 def add_namespace(namespace: Map, sectors: str, tree: Tree) -> None:
     """Add a namespace that multipath shows as a foreign map."""
-    tree.write(
-        f"block/{namespace.sysfs}", wwid=namespace.uuid, size=sectors, ro=str(int(namespace.write_prot == "ro"))
-    )
+    read_only = "1" if namespace.write_prot == "ro" else "0"
+    tree.write(f"block/{namespace.sysfs}", wwid=namespace.uuid, size=sectors, ro=read_only)
     subsystem, _, number = namespace.sysfs.rpartition("n")
     for place, path in enumerate(paths(namespace)):
         name = path.dev.partition("c")[2].partition("n")[0]

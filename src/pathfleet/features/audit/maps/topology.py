@@ -88,9 +88,8 @@ class _Block(Struct, gc=False):
 
 def is_listing(text: str) -> bool:
     """Return whether a text has a part of a listing."""
-    return bool(re.search(r"hwhandler=|-\+- policy=|[|`]- [0-9#]+:", text)) or any(
-        listing_parts.parts(Pasted(Output(text)).text)
-    )
+    has_mark = re.search(r"hwhandler=|-\+- policy=|[|`]- [0-9#]+:", text)
+    return bool(has_mark) or any(listing_parts.parts(Pasted(Output(text)).text))
 
 
 def parse(output: Output) -> Topology:
@@ -184,9 +183,11 @@ class _Reader:
         if head and any(each.head.wwid == head.wwid for each in self.blocks):  # a question names a map again
             head = None
         self._between(after, place, head, ends=True)
-        if last and not head and (listing_parts.is_begun(after) or PAGER.search(after) or self._lacks_state):
+        if head or not last:
+            return
+        if listing_parts.is_begun(after) or PAGER.search(after) or self._lacks_state:
             self.gap = self.gap or self._pasted.at(place + len(after), "the text is cut off")
-        if last and last.is_vague and not (head or last.doubt or self._is_usual(last)):
+        elif last.is_vague and not (last.doubt or self._is_usual(last)):
             self.gap = self.gap or self._pasted.at(last.end, "no mark of the tree shows that the text ends here")
 
     def _is_usual(self, block: _Block) -> bool:
@@ -198,7 +199,7 @@ class _Reader:
         is_inside = block is not None and not (block.is_closed and (ends or head))
         if other.strip() and (found := listing_parts.suspect(other, inside=is_inside)):
             why = self._pasted.at(place + found[0], found[1])
-            if block and (is_inside or not block.is_sealed) and not (block.is_sealed and not ends):
+            if block and not block.is_sealed:  # the marks of a sealed map show that it has all its paths
                 block.doubt = block.doubt or why
             else:
                 self.gap, self._block = self.gap or why, None

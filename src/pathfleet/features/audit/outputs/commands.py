@@ -123,9 +123,8 @@ def _bare(command: str) -> str:
 
 
 def _local(line: str) -> Command:
-    line = re.sub(
-        r""" ?(?:2>&1|2> ?/dev/null|< ?/dev/null)|["']""", "", line.replace('-k"', "-k ").replace("-k'", "-k ")
-    )
+    line = line.replace('-k"', "-k ").replace("-k'", "-k ")
+    line = re.sub(r""" ?(?:2>&1|2> ?/dev/null|< ?/dev/null)|["']""", "", line)
     steps = [_bare(each.strip()) for each in re.split(r";|&&|\|\|", line) if each.strip()]
     asked = {step: subject for step in steps if not _SAVED.search(step) and (subject := subject_of(step))}
     listings = [step for step, subject in asked.items() if subject in LISTINGS]

@@ -67,7 +67,19 @@ class _Style(NamedTuple):
 
 def split(output: Output, command: Command, budget: Budget) -> Iterator[tuple[str | None, Output]]:
     """Yield each host with its output. A word in a line can be anything, so a style counts only if it repeats."""
-    styles, titles = defaultdict[_Style, list[re.Match[str]]](list), set[_Style]()
+    commonest = sorted(_candidates(output, command, budget), key=len)[-_STYLES_LIMIT:]
+    counted = [(_evidence(output, heads), heads) for heads in commonest]
+    evidence, best = max(counted, key=lambda pair: pair[0], default=(0, []))
+    needed = 1 if command.is_many else 2
+    by_number = {re.sub(r"\D", "", host): host for host in command.hosts}  # a loop can print only the number
+    for heading, body in pieces(output, best if evidence >= needed else ()):
+        yield by_number.get(_host(heading), _host(heading)) if heading else None, body
+
+
+def _candidates(output: Output, command: Command, budget: Budget) -> list[list[re.Match[str]]]:
+    """Return the lines that may be the headings of hosts, with one list for each style."""
+    styles = defaultdict[_Style, list[re.Match[str]]](list)
+    titles = set[_Style]()
     bare: list[re.Match[str]] = []
     known = {host.partition(".")[0] for host in command.hosts} | {*command.hosts}
     for head in _HEADING.finditer(f"\n{output.text}"):
@@ -84,12 +96,7 @@ def split(output: Output, command: Command, budget: Budget) -> Iterator[tuple[st
             continue
         budget.spend()
     likely = [heads for style, heads in styles.items() if command.is_many or _is_used(style, heads, titles)]
-    likely += [bare] if _share_a_banner(bare) else []
-    counted = [(_evidence(output, heads), heads) for heads in sorted(likely, key=len)[-_STYLES_LIMIT:]]
-    evidence, chosen = max(counted, key=lambda each: each[0], default=(0, []))
-    numbers = {re.sub(r"\D", "", host): host for host in command.hosts}
-    for heading, body in pieces(output, chosen if evidence >= (1 if command.is_many else 2) else ()):
-        yield numbers.get(_host(heading), _host(heading)) if heading else None, body
+    return [*likely, bare] if _share_a_banner(bare) else likely
 
 
 def last(output: Output) -> tuple[Output, str | None]:
@@ -182,7 +189,9 @@ def _is_likely(head: re.Match[str], style: _Style, *, is_expected: bool) -> bool
     """Return whether a line can be the heading of a host. One `is_expected` after a loop over unknown hosts."""
     if head["words"] or style.label.lower() in ("from", "for"):  # a sentence
         return bool(style.before or style.after) and (is_expected or _is_numbered(head))
-    if style.before or style.label or (style.after and (_is_numbered(head) or _is_indented(head))):
+    if style.before or style.label:
+        return True
+    if style.after and (_is_numbered(head) or _is_indented(head)):
         return True
     line = _next_line(head)
     return line == "\n" or _opens(head) or bool(_HEADING.match(line) or _REFUSAL.search(line))

@@ -101,10 +101,8 @@ def _of_json_callback(output: Output, _: Command, budget: Budget) -> Iterator[An
     # the document ends with a brace in the first column
     end = output.text.find("\n}", start) if tasks else -1
     if end >= 0 or not tasks:
-        yield Answer(
-            None,
-            replace(output, text="\n" * output.text.count("\n", 0, end + 1) + output.text[end + 2 if tasks else 0 :]),
-        )
+        rest = output.text[end + 2 :] if tasks else output.text
+        yield Answer(None, replace(output, text="\n" * output.text.count("\n", 0, end + 1) + rest))
 
 
 def _of_result(host: str, value: object, *, has_failed: bool) -> Answer:
@@ -150,9 +148,8 @@ def _of_pssh(output: Output, _: Command, budget: Budget) -> Iterator[Answer]:
     if hosts and any(head[1] in hosts for head in lines_like(rf"({NAME}): ").finditer(f"\n{output.text}")):
         # with -P, the name stands before each block that arrives, and the line of a host follows its output
         host = None
-        for head, body in pieces(
-            replace(output, text=_PSSH.sub("\n", f"\n{output.text}")[1:]), lines_like(rf"({NAME}): ")
-        ):
+        printed = replace(output, text=_PSSH.sub("\n", f"\n{output.text}")[1:])
+        for head, body in pieces(printed, lines_like(rf"({NAME}): ")):
             budget.spend()
             host = head[1] if head and head[1] in hosts else host
             yield Answer(host, body if not head or head[1] in hosts else replace(body, text=head[0][1:] + body.text))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
+from itertools import chain
 from typing import Final
 
 from msgspec import Struct
@@ -18,7 +19,7 @@ from pathfleet.features.audit.bundle.model import CAPTURES_LIMIT, Capture, Doubt
 from pathfleet.features.audit.maps import repeated_listings, subsystems
 from pathfleet.features.audit.maps.repeated_listings import Listed
 from pathfleet.features.audit.outputs import commands, headings, host_outputs, prompts
-from pathfleet.features.audit.outputs.commands import LISTINGS, Command, Scope
+from pathfleet.features.audit.outputs.commands import LISTINGS, Command
 from pathfleet.features.audit.outputs.host_outputs import Answer
 from pathfleet.features.audit.outputs.pieces import Budget
 from pathfleet.features.audit.sources.inputs import shows_luns
@@ -162,30 +163,32 @@ class _Session:
         if not (step.has_prompt or shows_luns(step.output.text)):
             command = Command()
         self._follow(step, command)
-        found = self._answers(step, command)
-        self._note_lines(found, step, command)
-        rounds = defaultdict[int, dict[str, list[Answer]]](dict)
-        for answer in found:
-            if answer.host:
-                rounds[answer.round].setdefault(answer.host, []).append(answer)
-            elif answer.failure or shows_luns(answer.output.text) or not (command.is_many or found[1:]):
-                self._take_unnamed(answer, step, command)
-        asked = [self._take_round(of, command) for number, of in sorted(rounds.items()) if number >= 0]
-        if (
-            any(asked)
-            or command.listings
-            or not step.command
-            or (_ABOUT_LUNS.search(command.text) or command.is_login)
-        ):
-            self._expect(found, command, step, is_asked=any(asked) or bool(command.listings))
-        if any(asked) or (command.listings and command.is_many):
+        answers = self._answers(step, command)
+        self._note_lines(answers, step, command)
+        has_listing_round = self._take_answers(answers, step, command)
+        is_asked = has_listing_round or bool(command.listings)
+        if is_asked or not step.command or _ABOUT_LUNS.search(command.text) or command.is_login:
+            self._expect(answers, command, step, is_asked=is_asked)
+        if has_listing_round or (command.listings and command.is_many):
             self._note_stop(step, command)
         if len(self._hosts) + len(self._needs) > 2 * CAPTURES_LIMIT:
             raise CannotTell(f"it names more than {CAPTURES_LIMIT} hosts, which is the limit")
-        if command.is_login and not any(each.failure for each in found):
+        if command.is_login and not any(answer.failure for answer in answers):
             self._here, self._is_sure = command.hosts[0], True
         elif heading:
             self._here, self._is_sure = heading, True
+
+    def _take_answers(self, answers: Sequence[Answer], step: prompts.Step, command: Command) -> bool:
+        """Take the answers to a command. Return whether a round of them asked named hosts for a listing."""
+        rounds = defaultdict[int, dict[str, list[Answer]]](dict)
+        is_of_one_host = len(answers) == 1 and not command.is_many
+        for answer in answers:
+            if answer.host:
+                rounds[answer.round].setdefault(answer.host, []).append(answer)
+            elif answer.failure or is_of_one_host or shows_luns(answer.output.text):
+                self._take_unnamed(answer, step, command)
+        asked = [self._take_round(by_host, command) for number, by_host in sorted(rounds.items()) if number >= 0]
+        return any(asked)
 
     def _note_lines(self, found: Sequence[Answer], step: prompts.Step, command: Command) -> None:
         unnamed = self._name if command.is_remote else self._here
@@ -241,23 +244,27 @@ class _Session:
 
     def _take_round(self, by_host: dict[str, list[Answer]], command: Command) -> bool:
         """Take the answers to one question. Return whether it asked for a listing."""
-        every = [answer for of in by_host.values() for answer in of]
-        told = next((each.command for each in every if each.command), "")
-        command = commands.parse(told, self._budget) if told else command
-        shown = [subject for each in every for subject, _ in _by_content(each.output)]
-        is_asked = bool(command.listings) or any(shows_luns(each.output.text) for each in every)
-        if is_asked and not command.listings:
-            scope: Scope = "filtered" if command.scope == "filtered" else "all"
-            command = Command(subjects=tuple(dict.fromkeys(shown)), scope=scope)
-        for host, of in by_host.items():
-            filled = [each.output for each in of if each.output.text.strip()] or [of[0].output]
-            output = replace(filled[0], text="".join(each.text for each in filled))
-            failed = min((each for each in of if each.failure), key=lambda each: "exit" in each.failure, default=None)
+        command, is_asked = self._question([*chain(*by_host.values())], command)
+        for host, answers in by_host.items():
+            filled = [answer.output for answer in answers if answer.output.text.strip()] or [answers[0].output]
+            output = replace(filled[0], text="".join(part.text for part in filled))
+            failures = (answer for answer in answers if answer.failure)
+            failed = min(failures, key=lambda answer: "exit" in answer.failure, default=None)  # words before a code
             if not failed or shows_luns(output.text):
                 self._add(host, output, command, is_later=True)
             if failed and is_asked:
                 self._hosts[host].failures[(*command.listings, "maps")[0]] = _failed(replace(failed, output=output))
         return is_asked
+
+    def _question(self, answers: Sequence[Answer], command: Command) -> tuple[Command, bool]:
+        """Return the command that the answers of a round belong to, and whether it asked for a listing."""
+        if repeated := next((answer.command for answer in answers if answer.command), ""):
+            command = commands.parse(repeated, self._budget)
+        if command.listings or not any(shows_luns(answer.output.text) for answer in answers):
+            return command, bool(command.listings)
+        # the command does not tell, so the content has to
+        subjects = dict.fromkeys(subject for answer in answers for subject, _ in _by_content(answer.output))
+        return Command(subjects=tuple(subjects), scope="filtered" if command.scope == "filtered" else "all"), True
 
     def _add(self, host: str, output: Output, command: Command, *, is_later: bool) -> None:
         found, output = self._documents(output, host)
@@ -273,9 +280,8 @@ class _Session:
                 return
         else:
             parts = dict(_by_content(output))
-            parts |= {
-                each: replace(output, text="") if parts else output for each in command.listings if each not in parts
-            }
+            remainder = replace(output, text="") if parts else output
+            parts |= {subject: remainder for subject in command.listings if subject not in parts}
         if command.scope != "filtered":
             parts = dict(_tables(output)) | parts
             stray = _CONTROLLER.search(output.text)

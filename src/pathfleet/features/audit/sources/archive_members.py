@@ -22,9 +22,10 @@ HEAD: Final = 2048
 _PATH_LIMIT: Final = 4096
 
 
-class Member(Struct, frozen=True, gc=False):
-    """`path` is relative, with a slash after a directory. A `copy` is a hard link to an earlier member.
+class ArchiveMember(Struct, frozen=True, gc=False):
+    """An entry of an archive or a directory. A `copy` is a hard link to an earlier one.
 
+    `path` is relative, with a slash after a directory.
     `target`: the path to which a link or copy leads, None if that is outside. `time`: when the host wrote it, or 0.
     `place`: where it is on disk. Without one, it can be opened only until the next member is listed, and
     `start` has its first bytes.
@@ -39,7 +40,7 @@ class Member(Struct, frozen=True, gc=False):
     start: bytes = b""
 
 
-def of_directory(top: Path, *, is_wanted: Callable[[str], bool]) -> Iterator[Member]:
+def of_directory(top: Path, *, is_wanted: Callable[[str], bool]) -> Iterator[ArchiveMember]:
     """Yield all below a directory, without following links. Raises CannotTell, and OSError for `top` itself."""
     real, budget, waiting = top.resolve(), Budget(), [""]
     while waiting:
@@ -49,9 +50,9 @@ def of_directory(top: Path, *, is_wanted: Callable[[str], bool]) -> Iterator[Mem
         except OSError as error:
             if not directory:
                 raise
-            yield Member(directory[:-1], "error", partial(_fail, error), place=top / directory)
+            yield ArchiveMember(directory[:-1], "error", partial(_fail, error), place=top / directory)
             continue
-        yield Member(directory, "directory", _nothing)
+        yield ArchiveMember(directory, "directory", _nothing)
         budget.spend(0, len(entries))
         for entry in entries:
             path = directory + entry.name
@@ -61,19 +62,19 @@ def of_directory(top: Path, *, is_wanted: Callable[[str], bool]) -> Iterator[Mem
                 waiting.append(f"{path}/")
 
 
-def _of_entry(entry: os.DirEntry[str], path: str, top: Path) -> Iterator[Member]:
+def _of_entry(entry: os.DirEntry[str], path: str, top: Path) -> Iterator[ArchiveMember]:
     place = Path(entry.path)
     try:
         found = entry.stat(follow_symlinks=False)
         if stat.S_ISLNK(found.st_mode):
             target = os.path.relpath(top.joinpath(path).parent / place.readlink(), top)
-            yield Member(path, "link", _nothing, _inside(target), place=place)
+            yield ArchiveMember(path, "link", _nothing, _inside(target), place=place)
         elif stat.S_ISREG(found.st_mode):
             # tar restores the time of a file, but a plain copy has the time of the copying
             time = found.st_mtime if found.st_mtime < found.st_ctime - 1 else 0
-            yield Member(path, "file", partial(_opened, place), time=time, place=place)
+            yield ArchiveMember(path, "file", partial(_opened, place), time=time, place=place)
     except OSError as error:
-        yield Member(path, "error", partial(_fail, error), place=place)
+        yield ArchiveMember(path, "error", partial(_fail, error), place=place)
 
 
 def _opened(place: Path) -> io.BufferedIOBase:
@@ -135,7 +136,7 @@ def is_archive(start: bytes) -> bool:
     return start[257:262] == b"ustar"
 
 
-def of_archive(stream: Stream, budget: Budget) -> Iterator[Member]:
+def of_archive(stream: Stream, budget: Budget) -> Iterator[ArchiveMember]:
     """Yield the members of the archive that comes next, and leave the stream after its end. Raises its errors."""
     forward = _Forward(stream, budget)
     try:
@@ -152,21 +153,21 @@ def of_archive(stream: Stream, budget: Budget) -> Iterator[Member]:
     stream.skip(b"\0", budget)
 
 
-def _of_header(member: tarfile.TarInfo, archive: tarfile.TarFile, forward: _Forward) -> Member:
+def _of_header(member: tarfile.TarInfo, archive: tarfile.TarFile, forward: _Forward) -> ArchiveMember:
     path = _relative(member.name)
     if member.isdir():
-        return Member(path and f"{path}/", "directory", _nothing)
+        return ArchiveMember(path and f"{path}/", "directory", _nothing)
     if member.issym():
-        return Member(path, "link", _nothing, _inside(str(Path(path).parent / member.linkname)))
+        return ArchiveMember(path, "link", _nothing, _inside(str(Path(path).parent / member.linkname)))
     if member.islnk():
-        return Member(path, "copy", _nothing, _relative(member.linkname), member.mtime)
+        return ArchiveMember(path, "copy", _nothing, _relative(member.linkname), member.mtime)
     if member.sparse is not None and (file := archive.extractfile(member)):
         forward.pay(member.offset_data + member.size)
         start = file.read(HEAD)
-        return Member(path, "file", partial(Stream, file.read, start), time=member.mtime, start=start)
+        return ArchiveMember(path, "file", partial(Stream, file.read, start), time=member.mtime, start=start)
     start = forward.read(max(0, min(member.size, HEAD)))
     opened = partial(forward.up_to, member.offset_data + member.size, start)
-    return Member(path, "file", opened, time=member.mtime, start=start)
+    return ArchiveMember(path, "file", opened, time=member.mtime, start=start)
 
 
 def _relative(name: str) -> str:

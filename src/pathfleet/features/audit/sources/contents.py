@@ -26,7 +26,7 @@ from pathfleet.features.audit.bundle.model import CAPTURES_LIMIT, ONLY_LOG, SIZE
 from pathfleet.features.audit.logs.pasted import blocks, sieve
 from pathfleet.features.audit.outputs import recognition
 from pathfleet.features.audit.sources import archive_members, file_names, streams, support_reports
-from pathfleet.features.audit.sources.archive_members import HEAD, Member
+from pathfleet.features.audit.sources.archive_members import HEAD, ArchiveMember
 from pathfleet.features.audit.sources.inputs import shows_luns
 from pathfleet.features.audit.sources.streams import DEPTH_LIMIT, ERRORS, Budget, Stream
 from pathfleet.features.audit.sources.support_reports import HOST_DIRECTORY, KEPT_LIMIT
@@ -82,10 +82,8 @@ class _Job(Struct, frozen=True):
         return replace(self, depth=self.depth + 1)
 
     def of(self, path: str) -> _Job:
-        place, keeps_text = (
-            f"{self.place}/{_printable(path)}",
-            file_names.subject_of(path) or file_names.output_beside(path),
-        )
+        place = f"{self.place}/{_printable(path)}"
+        keeps_text = file_names.subject_of(path) or file_names.output_beside(path)
         return replace(self, name=_stem(path), place=place, is_member=True, keeps_text=bool(keeps_text))
 
     def unread(self, why: str, *, is_sure: bool = True) -> _Found:
@@ -115,13 +113,13 @@ def of_path(path: Path, name: str = "") -> Iterator[Capture]:
     return (each.capture for each in found)
 
 
-def _standard_input() -> Member:
+def _standard_input() -> ArchiveMember:
     """Return standard input, with a place at which a redirected file can be measured."""
     place = None
     with suppress(OSError):
         link = Path(f"/proc/self/fd/{sys.stdin.fileno()}")
         place = link if os.access(link, os.R_OK) else None
-    return Member("", "file", lambda: nullcontext(cast("io.BufferedIOBase", sys.stdin.buffer)), place=place)
+    return ArchiveMember("", "file", lambda: nullcontext(cast("io.BufferedIOBase", sys.stdin.buffer)), place=place)
 
 
 def _of_place(path: Path, job: _Job) -> Iterator[_Found]:
@@ -130,18 +128,17 @@ def _of_place(path: Path, job: _Job) -> Iterator[_Found]:
             listed = archive_members.of_directory(path, is_wanted=lambda inner: not _IRRELEVANT.search(inner))
             yield from _Folder(job.deeper(), listed).found()
         else:
-            yield from _of_file(Member("", "file", lambda: path.open("rb"), place=path), job)
+            yield from _of_file(ArchiveMember("", "file", lambda: path.open("rb"), place=path), job)
     except ERRORS as error:
         yield job.failed(error)
 
 
-def _of_file(member: Member, job: _Job) -> Iterator[_Found]:
+def _of_file(member: ArchiveMember, job: _Job) -> Iterator[_Found]:
     """Yield what a file has. An error ends it with an unknown capture."""
     try:
         with member.open() as file:
-            yield from _pieces(
-                file if isinstance(file, Stream) else Stream(file.read), replace(job, file=member.place)
-            )
+            stream = file if isinstance(file, Stream) else Stream(file.read)
+            yield from _pieces(stream, replace(job, file=member.place))
     except ERRORS as error:
         yield job.failed(error)
 
@@ -186,10 +183,8 @@ def _text(stream: Stream, job: _Job) -> list[_Found]:
         raise (CannotTell if is_sure else _TooLong)(f"it has more than {SIZE_LIMIT} bytes, which is the limit")
     if not is_sure and (job.needs_mark or (job.is_member and support_reports.SECTION in content[:HEAD])):
         return [job.unread("it has no output of `multipath -ll` or `nvme list-subsys`", is_sure=False)]
-    found = [
-        _Found(capture, is_sure and capture.trouble_kind != ONLY_LOG)
-        for capture in recognition.read(content, job.name)
-    ]
+    captures = recognition.read(content, job.name)
+    found = [_Found(capture, is_sure and capture.trouble_kind != ONLY_LOG) for capture in captures]
     if job.keeps_text and [each.capture.node for each in found] == [job.name]:
         return [found[0]._replace(text=saved.decoded(content, job.name, errors="replace"))]
     return found
@@ -242,6 +237,8 @@ def _may_be_source(start: bytes) -> bool:
 
 
 _Outputs = Callable[[], Iterable[tuple[str, Output]]]
+#: A path, and the function that returns its results.
+_Work = tuple[str, Callable[[], Iterable[_Found]]]
 
 
 class _Folder:
@@ -251,7 +248,7 @@ class _Folder:
     each member that may be a source has.
     """
 
-    def __init__(self, job: _Job, listed: Iterable[Member]) -> None:
+    def __init__(self, job: _Job, listed: Iterable[ArchiveMember]) -> None:
         self._job, self._size, self._names_size, self._sure = job, 0, 0, 0
         #: The directory that has all members, and whether the archive names it.
         self._top: str | None = None
@@ -260,7 +257,7 @@ class _Folder:
         self._files = defaultdict[tuple[str, Kind], list[tuple[str, float, _Outputs]]](list)
         self._outputs: dict[str, _Outputs] = {}
         self._sources = defaultdict[str, list[Callable[[_Job], Iterable[_Found]]]](list)
-        self._links: dict[str, Member] = {}
+        self._links: dict[str, ArchiveMember] = {}
         #: Each directory, with a file in it that was passed over as one of a host.
         self._directories: dict[str, str] = {}
         try:
@@ -269,24 +266,17 @@ class _Folder:
         finally:
             job.budget.kept -= self._size
 
-    def _add(self, member: Member) -> None:
+    def _add(self, member: ArchiveMember) -> None:
         path = member.path
         directory = path[: path.rfind("/") + 1]
         if self._top is None:
             self._top, self._has_top = directory, member.kind == "directory"
         while not directory.startswith(self._top):
             self._top = _parent(self._top)
-        is_known = directory in self._directories
-        if (
-            (not is_known or path.endswith(".txt"))
-            and self._is_relevant(path)
-            and (root := support_reports.root_of(path))
-        ):
+        may_prove_report = directory not in self._directories or path.endswith(".txt")
+        if may_prove_report and self._is_relevant(path) and (root := support_reports.root_of(path)):
             self._roots[root[0]] = root[1]
-        name = support_reports.useful(path) if member.kind in ("file", "copy", "error") else None
-        if name and name["log"] and member.kind != "file":  # a report is of use without its log
-            name = None
-        if name and self._is_relevant(path) and (not name["sections"] or _is_section(member)):
+        if name := self._name_in_report(member):
             self._add_outputs(name, member)
         elif self._roots and self._is_of_host(path):
             if member.kind == "error" and (root := support_reports.root_of(path)):
@@ -297,6 +287,15 @@ class _Folder:
             self._add_directory(directory)
             if member.kind != "directory" and self._is_relevant(path):
                 self._add_source(member, directory)
+
+    def _name_in_report(self, member: ArchiveMember) -> re.Match[str] | None:
+        """Return the parts of a member's path if it is a useful file of a report."""
+        name = support_reports.useful(member.path) if member.kind in ("file", "copy", "error") else None
+        if not name or not self._is_relevant(member.path):
+            return None
+        if name["log"] and member.kind != "file":
+            return None  # a report is of use without its log
+        return None if name["sections"] and not _is_section(member) else name
 
     def _add_directory(self, directory: str, passed: str = "") -> None:
         if directory not in self._directories:
@@ -321,7 +320,7 @@ class _Folder:
         if self._names_size > KEPT_LIMIT:
             raise CannotTell(f"its names outside of reports need more than {KEPT_LIMIT} bytes, which is the limit")
 
-    def _add_outputs(self, name: re.Match[str], member: Member) -> None:
+    def _add_outputs(self, name: re.Match[str], member: ArchiveMember) -> None:
         kind: Kind = "supportconfig" if name["sections"] else "sos"
         read: _Outputs = partial(_read, name, member)
         if member.kind == "copy":
@@ -347,18 +346,14 @@ class _Folder:
         _refuse_excess(self._job.budget.kept)
         return kept.copy
 
-    def _add_source(self, member: Member, directory: str) -> None:
+    def _add_source(self, member: ArchiveMember, directory: str) -> None:
         path = member.path
         if member.kind == "link":
             self._remember(path + (member.target or ""))
             self._links[path] = member
             return
-        if (
-            member.kind == "file"
-            and not member.place
-            and self._may_be_of_host(path)
-            and not _may_be_source(member.start)
-        ):
+        is_in_archive = member.kind == "file" and not member.place
+        if is_in_archive and self._may_be_of_host(path) and not _may_be_source(member.start):
             self._directories[directory] = path
             return
         self._remember(path)
@@ -386,48 +381,48 @@ class _Folder:
     def found(self) -> Iterator[_Found]:
         """Yield at least one result, in the order of the paths."""
         self._roots = {root: kind for root, kind in self._roots.items() if self._is_relevant(root)}
-        keys = {*self._roots.items()}
-        # a report can have copies of its files, such as below `proc/1/root`
-        keys |= {
-            (root, kind)
-            for root, kind in self._files
-            if self._counts(root) and (kind == "supportconfig" or not self._is_in_report(root))
-        }
-        work: list[tuple[str, Callable[[], Iterable[_Found]]]] = [
-            (root, partial(self._report, root, kind)) for root, kind in sorted(keys)
-        ]
         loose = [*filter(self._counts, self._sources)]
-        work += self._loose(loose)
-        work += [
-            (path, partial(self._passed, path))
-            for path in self._directories.values()
-            if path and self._is_relevant(path) and not self._is_in_report(path)
-        ]
-        used = {each for path in (*loose, *(path for path, _ in work)) for each in (path, *_parents(path))}
-        for path, link in self._links.items():
-            if self._is_relevant(path) and not self._is_in_report(path):
-                if not self._leads_to(link, used):
-                    work.append((path, partial(self._linked, link)))
-                self._directories.pop(_parent(path), None)
-        used |= {each for path in (*self._links, *self._directories) if self._counts(path) for each in _parents(path)}
-        work += [
-            (path, partial(self._empty, path))
-            for path in self._directories
-            if path not in used and self._is_relevant(path) and not self._is_in_report(path)
-        ]
+        work = [*self._reports(), *self._loose(loose)]
+        passed = filter(None, self._directories.values())
+        work += [(path, partial(self._passed, path)) for path in passed if self._stands_alone(path)]
+        work += self._leftovers([*loose, *(path for path, _ in work)])
         _refuse_many(sum(path in self._roots or not self._is_in_report(path) for path, _ in work))
-        count = 0
-        for _, each in sorted(work, key=lambda each: each[0].split("/")):
-            for found in each():
-                count += 1
-                yield found
-        if not count:
+        is_empty = True
+        for _, read in sorted(work, key=lambda entry: entry[0].split("/")):
+            for result in read():
+                is_empty = False
+                yield result
+        if is_empty:
             yield from self._empty(self._top or "")
+
+    def _reports(self) -> list[_Work]:
+        reports = {*self._roots.items()}
+        for root, kind in self._files:
+            is_copy = kind != "supportconfig" and self._is_in_report(root)  # such as below `proc/1/root`
+            if self._counts(root) and not is_copy:
+                reports.add((root, kind))
+        return [(root, partial(self._report, root, kind)) for root, kind in sorted(reports)]
+
+    def _leftovers(self, read_paths: Iterable[str]) -> Iterator[_Work]:
+        """Yield the work for the links that lead elsewhere, and for the directories in which nothing is read."""
+        used = {name for path in read_paths for name in (path, *_parents(path))}
+        for path in filter(self._stands_alone, self._links):
+            if not self._leads_to(self._links[path], used):
+                yield path, partial(self._linked, self._links[path])
+            self._directories.pop(_parent(path), None)
+        for path in filter(self._counts, (*self._links, *self._directories)):
+            used.update(_parents(path))
+        for path in self._directories:
+            if path not in used and self._stands_alone(path):
+                yield path, partial(self._empty, path)
+
+    def _stands_alone(self, path: str) -> bool:
+        return self._is_relevant(path) and not self._is_in_report(path)
 
     def _counts(self, path: str) -> bool:
         return self._is_relevant(path) and not self._is_of_host(path)
 
-    def _leads_to(self, link: Member, used: set[str]) -> bool:
+    def _leads_to(self, link: ArchiveMember, used: set[str]) -> bool:
         """Return whether a link is only a second name of what is read anyway."""
         for _ in range(DEPTH_LIMIT):
             if link.target not in self._links:
@@ -447,14 +442,12 @@ class _Folder:
                     _refuse_excess(size := size + len(output.text) + _OVERHEAD)
                     parts.append((subject, output))
                     time = int(written) if subject in ("maps", "nvme") and 0 < written < 1 << 34 else time
-            yield _Found(
-                assemble(job.name, kind, recognition.grouped(parts), time),
-                kind == "supportconfig" or root in self._roots,
-            )
+            is_sure = kind == "supportconfig" or root in self._roots
+            yield _Found(assemble(job.name, kind, recognition.grouped(parts), time), is_sure)
         except ERRORS as error:
             yield job.failed(error)
 
-    def _loose(self, paths: list[str]) -> Iterator[tuple[str, Callable[[], Iterable[_Found]]]]:
+    def _loose(self, paths: list[str]) -> Iterator[_Work]:
         """Yield the work for sources. Those of one directory that are named after commands are read together."""
         top, together = len(self._top or ""), defaultdict[str, list[str]](list)
         outside = (path for path in paths if not self._is_optional(path))
@@ -469,11 +462,10 @@ class _Folder:
 
     def _host(self, paths: list[str], name: str | None) -> Iterator[_Found]:
         found = {path: [*self._source(path, name)] for path in paths}
-        plain = {
-            path: of[0].text
-            for path, of in found.items()
-            if len(of) == 1 and of[0].text is not None and of[0].capture.kind in ("text", "unreadable")
-        }
+        plain = {}
+        for path, results in found.items():
+            if len(results) == 1 and results[0].text is not None and results[0].capture.kind in ("text", "unreadable"):
+                plain[path] = results[0].text
         outputs = file_names.of_one_host(plain)
         if outputs:
             capture = assemble(_printable(name or self._job.name), "text", outputs)
@@ -488,30 +480,28 @@ class _Folder:
 
     def _source(self, path: str, name: str | None) -> Iterator[_Found]:
         job, is_inner = self._job.of(path), self._is_optional(path)
-        has_errors = file_names.output_beside(path) in self._sources
+        is_for_errors = file_names.output_beside(path) in self._sources
         for read in self._sources[path]:
             found = read(replace(job, needs_mark=True) if is_inner else job)
             found = _renamed(found, job.name, replace(job, name=_printable(name))) if name else found
-            yield from (
-                each for each in found if (each.is_sure or not is_inner) and not (has_errors and each.text == "")
-            )
+            for result in found:
+                if is_for_errors and result.text == "":
+                    continue  # the command has printed no errors, and its output is in another file
+                if result.is_sure or not is_inner:
+                    yield result
 
     def _passed(self, path: str) -> Iterator[_Found]:
         unread = Grounds.of([_printable(path)], "nothing was read of").text()
-        yield self._job.of(path).unread(
-            f"{unread} and of files like it; name it as a source of its own", is_sure=False
-        )
+        why = f"{unread} and of files like it; name it as a source of its own"
+        yield self._job.of(path).unread(why, is_sure=False)
 
-    def _linked(self, link: Member) -> Iterator[_Found]:
+    def _linked(self, link: ArchiveMember) -> Iterator[_Found]:
         job = self._job.of(link.path)
         with suppress(OSError, RuntimeError):
-            if (
-                link.place
-                and link.place.exists()
-                and not link.place.parent.resolve().is_relative_to(link.place.resolve())
-            ):
-                if link.place.is_file() or link.place.is_dir():
-                    yield from _of_place(link.place, replace(job, budget=Budget()))
+            place = link.place
+            if place and place.exists() and not place.parent.resolve().is_relative_to(place.resolve()):
+                if place.is_file() or place.is_dir():
+                    yield from _of_place(place, replace(job, budget=Budget()))
                 return
         yield job.unread("it is a link to something that is not there", is_sure=False)
 
@@ -528,7 +518,7 @@ def _parents(path: str) -> Iterator[str]:
         yield (path := _parent(path))
 
 
-def _is_section(member: Member) -> bool:
+def _is_section(member: ArchiveMember) -> bool:
     """Return whether a file with a name that supportconfig uses is from there."""
     if member.kind != "file" or support_reports.root_of(member.path):
         return True
@@ -539,7 +529,7 @@ def _is_section(member: Member) -> bool:
         return True
 
 
-def _read(name: re.Match[str] | None, member: Member) -> Iterator[tuple[str, Output]]:
+def _read(name: re.Match[str] | None, member: ArchiveMember) -> Iterator[tuple[str, Output]]:
     with member.open() as file:
         yield from support_reports.outputs(name, file) if name else ()
 

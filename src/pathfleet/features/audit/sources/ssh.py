@@ -69,9 +69,8 @@ def hosts_in(file: Path | str) -> list[str]:
 def read(url: re.Match[str], how: Ssh) -> Capture:
     """Return the capture of a host. If that fails, it has the reason."""
     host = url["host"].strip("[]")
-    chosen = [
-        f"{flag}{value}" for flag, value in (("-F", how.config), ("-l", url["user"]), ("-p", url["port"])) if value
-    ]
+    options = {"-F": how.config, "-l": url["user"], "-p": url["port"]}
+    chosen = [f"{flag}{value}" for flag, value in options.items() if value]
     try:
         printed = _run(["ssh", *_OPTIONS, *chosen, "--", host, "sudo -n sh -s" if how.sudo else "sh -s"], how.seconds)
     except CannotTell as error:

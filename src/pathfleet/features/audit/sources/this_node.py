@@ -44,7 +44,8 @@ async def read(settings: Settings) -> Capture:
     with suppress(OSError):
         sysfs.interfaces = addresses.interfaces()
     status: KernelPaths = {}
-    if (sysfs.multipath_maps() or {}).keys() - {map_.uuid for map_ in outputs.maps or () if paths(map_)}:
+    with_paths = {map_.uuid for map_ in outputs.maps or () if paths(map_)}
+    if (sysfs.multipath_maps() or {}).keys() - with_paths:
         with suppress(CannotTell):
             status = await devicemapper.kernel_paths()
     capture = capture_of(facts, sysfs, outputs, status, at_start=at_start)

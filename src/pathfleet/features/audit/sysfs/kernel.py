@@ -45,67 +45,104 @@ def with_kernel(
 
     `at_start`: the block devices before multipathd was asked.
     """
-    is_listed = capture.daemon is Daemon.RUNNING and not capture.trouble
-    if doubts := tuple(_changed(capture, sysfs, status, at_start) if is_listed else ()):
-        unknown = {each.wwid for each in doubts}
-        kept = tuple(map_ for map_ in capture.maps if map_.uuid not in unknown)
-        capture = replace(capture, maps=kept, trouble=_CHANGED, doubts=(*capture.doubts, *doubts))
     unwatched = sysfs if isinstance(sysfs, Unwatched) else Unwatched(sysfs.root)
-    listed = {map_.uuid for map_ in capture.maps} | {each.wwid for each in doubts}
-    unlisted = [
-        Map(each.name or wwid, wwid, each.dm)
-        for wwid, each in (sysfs.multipath_maps() or {}).items()
-        if wwid not in listed
-    ]
-    maps, nvme = (*capture.maps, *(unlisted if is_listed else ())), Namespaces(sysfs).read()
-    # a controller that reconnects hides its local address
-    ports = capture.ports | {
-        path: replace(port, initiator=port.initiator or unwatched.facing(port.target))
-        for path, port in nvme.facts.ports.items()
-    }
-    if sysfs.names("block"):
-        for device, port in sysfs.ports(path.dev for path in paths(*maps)).items():
-            ports[device] = completed(port, ports.get(device, port))
-    luns = (*maps, *nvme.namespaces)
-    mapped = frozenset((*(path.dev for path in paths(*luns)), *(lun.sysfs for lun in luns)))
-    unmapped = reader.unmapped(mapped) if reader else UnmappedDisks(sysfs, float, lambda: mounts).read(mapped)
-    with_states = ports if reader or sysfs.names("block") else {}
-    reader = reader or Connections(sysfs, clock=float, interfaces=lambda: unwatched.interfaces)
-    access = ((path.dev, reader.access_state(path.dev)) for path in paths(*maps) if path.dev in with_states)
-    on_disks = (places for device, places in mounts[0].items() if (device or "0")[0] in "123456789/")
-    found = replace(
+    capture = _with_maps_of_kernel(capture, sysfs, status, at_start)
+    capture = _with_namespaces_and_ports(capture, sysfs, unwatched)
+    mapped = frozenset((*(path.dev for path in paths(*capture.luns)), *(lun.sysfs for lun in capture.luns)))
+    if reader:
+        unmapped = reader.unmapped(mapped)
+        has_access_states = True
+    else:
+        unmapped = UnmappedDisks(sysfs, float, lambda: mounts).read(mapped)
+        has_access_states = bool(sysfs.names("block"))
+        reader = Connections(sysfs, clock=float, interfaces=lambda: unwatched.interfaces)
+    sizes = {map_.sysfs: size for map_ in capture.maps if (size := sysfs.size_bytes(map_.sysfs))}
+    capture = replace(
         capture,
-        trouble=capture.trouble or nvme.error,
-        unchecked_maps=0 if is_listed else len(unlisted),
-        maps=maps,
-        namespaces=nvme.namespaces,
-        sizes={**nvme.facts.sizes, **{each.sysfs: size for each in maps if (size := sysfs.size_bytes(each.sysfs))}},
-        kernel={each.uuid: _in_kernel(each, sysfs, status) for each in maps if not paths(each)},
-        ports=ports,
-        sessions=reader.read(),
-        access={device: state for device, state in access if state and state != "active/optimized"},
         unmapped=unmapped,
-        lun_mounts=() if mounts[1] else mounts_on(luns, sysfs, mounts[0]),
-        stops=stops_on(luns, sysfs, mounts[0]),
-        mounts=tuple(dict.fromkeys(place for of in on_disks for place in of)),
+        sizes=capture.sizes | sizes,
+        kernel={map_.uuid: _in_kernel(map_, sysfs, status) for map_ in capture.maps if not paths(map_)},
+        sessions=reader.read(),
+        access=_unusual_access_states(capture, reader) if has_access_states else {},
     )
-    found = replace(found, idle=_idle(found, sysfs, unwatched.interfaces, reader), lost=tuple(_lost(sysfs, reader)))
-    return _with_ends(found, {**ports, **{disk.device: disk.port for disk in unmapped}}, reader)
+    capture = _with_mounts(capture, sysfs, *mounts)
+    idle = _idle(capture, sysfs, unwatched.interfaces, reader)
+    capture = replace(capture, idle=idle, lost=tuple(_lost(sysfs, reader)))
+    return _with_ends(capture, capture.ports | {disk.device: disk.port for disk in unmapped}, reader)
+
+
+def _with_maps_of_kernel(
+    capture: Capture, sysfs: Sysfs, status: KernelPaths, at_start: Collection[str] | None
+) -> Capture:
+    """Return a capture that accounts for each map of the kernel, including those that multipathd does not list."""
+    listed = {map_.uuid for map_ in capture.maps}
+    if capture.daemon is not Daemon.RUNNING or capture.trouble:
+        # only a complete list shows that multipathd does not manage a map
+        return replace(capture, unchecked_maps=len((sysfs.multipath_maps() or {}).keys() - listed))
+    doubts = tuple(_changed(capture, sysfs, status, at_start))
+    if doubts:
+        capture = replace(capture, trouble=_CHANGED, doubts=(*capture.doubts, *doubts))
+    changed = {doubt.wwid for doubt in doubts}
+    maps = [map_ for map_ in capture.maps if map_.uuid not in changed]
+    for wwid, device in (sysfs.multipath_maps() or {}).items():
+        if wwid not in listed and wwid not in changed:
+            maps.append(Map(device.name or wwid, wwid, device.dm))
+    return replace(capture, maps=tuple(maps))
+
+
+def _with_namespaces_and_ports(capture: Capture, sysfs: Sysfs, unwatched: Unwatched) -> Capture:
+    nvme = Namespaces(sysfs).read()
+    ports = dict(capture.ports)
+    for device, port in nvme.facts.ports.items():
+        # a controller that reconnects hides its local address
+        ports[device] = replace(port, initiator=port.initiator or unwatched.facing(port.target))
+    if sysfs.names("block"):
+        for device, port in sysfs.ports(path.dev for path in paths(*capture.maps)).items():
+            ports[device] = completed(port, ports.get(device, port))
+    trouble = capture.trouble or nvme.error
+    return replace(capture, trouble=trouble, namespaces=nvme.namespaces, sizes=dict(nvme.facts.sizes), ports=ports)
+
+
+def _unusual_access_states(capture: Capture, reader: Reader) -> dict[str, str]:
+    """Return by path device the ALUA states other than `active/optimized`."""
+    states = ((path.dev, reader.access_state(path.dev)) for path in paths(*capture.maps) if path.dev in capture.ports)
+    return {device: state for device, state in states if state and state != "active/optimized"}
+
+
+def _with_mounts(capture: Capture, sysfs: Sysfs, mounts: Mounts, why_unknown: str | None) -> Capture:
+    places_on_disks: list[str] = []
+    for device, places in mounts.items():
+        if device and device[0] in "123456789/":  # file systems without a disk have the major number 0
+            places_on_disks += places
+    return replace(
+        capture,
+        lun_mounts=() if why_unknown else mounts_on(capture.luns, sysfs, mounts),
+        stops=stops_on(capture.luns, sysfs, mounts),
+        mounts=tuple(dict.fromkeys(places_on_disks)),
+    )
 
 
 def _changed(capture: Capture, sysfs: Sysfs, status: KernelPaths, at_start: Collection[str] | None) -> Iterator[Doubt]:
     """Yield the maps that came or went between the reply of multipathd and the end of the reading of sysfs."""
-    devices, listed = {*(sysfs.names("block") or ())}, {map_.uuid for map_ in capture.maps}
-    for wwid, each in (sysfs.multipath_maps() or {}).items():
-        is_new = status and unmangled(each.name or "") not in status if at_start is None else each.dm not in at_start
+    devices = set(sysfs.names("block") or ())
+    listed = {map_.uuid for map_ in capture.maps}
+    for wwid, device in (sysfs.multipath_maps() or {}).items():
+        name = device.name or ""
+        is_new_to_dmsetup = bool(status) and unmangled(name) not in status
+        is_new = is_new_to_dmsetup if at_start is None else device.dm not in at_start
         if is_new and wwid not in listed:
-            yield Doubt(_CHANGED, wwid, each.name or "")
-    removed = {*(at_start or ())} - devices
+            yield Doubt(_CHANGED, wwid, name)
+    removed = set(at_start or ()) - devices
     yield from (Doubt(_CHANGED, map_.uuid, map_.name) for map_ in capture.maps if map_.sysfs in removed)
+    if _has_unlisted_holder(sysfs, devices):
+        yield Doubt(_CHANGED)
+
+
+def _has_unlisted_holder(sysfs: Sysfs, devices: set[str]) -> bool:
+    """Return whether one of the disks among the block `devices` is held by a `dm-N` that is not among them."""
     disks = (name for name in devices if not name.startswith("dm-"))
     holders = {name for disk in disks for name in sysfs.names(f"block/{disk}/holders") or ()}
-    if any(name.startswith("dm-") for name in holders - devices):
-        yield Doubt(_CHANGED)
+    return any(name.startswith("dm-") for name in holders - devices)
 
 
 def _lost(sysfs: Sysfs, reader: Reader) -> Iterator[Session]:

@@ -50,9 +50,8 @@ def _route(target: str, text: str, tree: Tree) -> None:
     """Read the local address and the interface that were asked for, and the output of `ip route get`."""
     if found := re.match(r"(\S+) (\S+) .*? dev (\S+)(?:.*? src (\S+))?", text):
         source, bound = ip_address(found[1]), None if found[2] == "-" else found[2]
-        tree.routes[ip_address(target), source, bound] = Route(
-            found[3], source or ip_address(found[4]), " via " in text
-        )
+        route = Route(found[3], source or ip_address(found[4]), " via " in text)
+        tree.routes[ip_address(target), source, bound] = route
 
 
 def _disks(output: Output, tree: Tree) -> None:
@@ -88,11 +87,8 @@ def _sessions(output: Output, tree: Tree) -> None:
         if key == "SID" and (name := told.pop("Iface Name", "")):
             tree.write(f"class/iscsi_session/session{value}", ifacename=name)
         if key in ("iSCSI Session State", "Host Number"):
-            link = (
-                f"devices/host{value}/"
-                if key == "Host Number"
-                else tree.real_path(f"session/session{told.get('SID')}")
-            )
+            session = f"session/session{told.get('SID')}"
+            link = f"devices/host{value}/" if key == "Host Number" else tree.real_path(session)
             _session(told, link or "", tree)
 
 

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Final
 
-from pathfleet.features.audit.bundle.model import Capture, Output, paths
+from pathfleet.features.audit.bundle.model import BySubject, Capture, paths
 from pathfleet.features.audit.maps.repeated_listings import Listed
 from pathfleet.features.audit.sysfs.tree import Tree
 from pathfleet.features.audit.sysfs.volumes import SCSI_DISK, columns_of, directory_of, lines_of
 from pathfleet.system.storage.zfs import POOLS
-
-_Outputs = Mapping[str, Sequence[Output]]
 
 _VDEV: Final = re.compile(r"(?:\S*/)?([^\s/]+) (?:ONLINE|DEGRADED) [0-9]")
 _BY_WWID: Final = re.compile(r"(?:scsi-3|wwn-0x)([0-9a-f]+)(?:-part[0-9]+)?")
@@ -20,7 +18,7 @@ _BY_WWID: Final = re.compile(r"(?:scsi-3|wwn-0x)([0-9a-f]+)(?:-part[0-9]+)?")
 _OTHER: Final = re.compile(r"(?:mirror|d?raid|spare|replacing|ata-|nvme|dm-|x?vd|mpath).*")
 
 
-def add_pools(outputs: _Outputs, capture: Capture, tree: Tree) -> bool:
+def add_pools(outputs: BySubject, capture: Capture, tree: Tree) -> bool:
     """Add the imported pools and their labels. Return whether the source shows all of them."""
     if "zpool" in outputs:
         return _add_status(outputs, capture, tree)
@@ -39,7 +37,7 @@ def add_pools(outputs: _Outputs, capture: Capture, tree: Tree) -> bool:
     return True
 
 
-def _add_status(outputs: _Outputs, capture: Capture, tree: Tree) -> bool:
+def _add_status(outputs: BySubject, capture: Capture, tree: Tree) -> bool:
     rows = (line.split(" ") for line in lines_of(outputs, "links"))
     links = {row[-3].rpartition("/")[2]: row[-1].rpartition("/")[2] for row in rows if row[2:] and row[-2] == "->"}
     disks = {wwid[1:]: disk for disk, wwid in sorted(tree.wwids.items(), reverse=True)}

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from pathfleet.core.facts.node_facts import Lvm, LvmDevice
 from pathfleet.core.maps.maps import Map
-from pathfleet.features.audit.bundle.model import Capture, Output, Volume, paths
+from pathfleet.features.audit.bundle.model import BySubject, Capture, Output, Volume, paths
 from pathfleet.features.audit.sysfs.listings import by_path
 from pathfleet.features.audit.sysfs.tree import Tree
 from pathfleet.system.storage.stack import Mounts
@@ -43,8 +43,12 @@ class _Row(Struct):
     parents: list[_Row] = []
     number: str = ""
 
+    @property
+    def mount_points(self) -> list[str]:
+        return [word for word in self.words if word.startswith("/") and not word.startswith("/dev/")]
 
-def lines_of(outputs: Mapping[str, Sequence[Output]], subject: str) -> Iterator[str]:
+
+def lines_of(outputs: BySubject, subject: str) -> Iterator[str]:
     """Yield the lines about a subject, with single spaces."""
     return (" ".join(line[:_LINE_LIMIT].split()) for output in outputs.get(subject, ()) for _, line in output.lines())
 
@@ -59,46 +63,60 @@ def directory_of(disk: re.Match[str]) -> str:
     return f"block/{disk[1]}" + (f"/{disk[0]}" if disk[0] != disk[1] else "")
 
 
-def add_disks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: Tree) -> Mounts:
+def add_disks(outputs: BySubject, capture: Capture, tree: Tree) -> Mounts:
     """Add the disks that are no paths of maps to a tree, with WWID and holders. Return the mount points by device."""
-    mapped, mounts = {path.dev for path in paths(*capture.maps)}, defaultdict[str, list[str]](list)
-    maps = {map_.name for map_ in capture.maps}
-    for row in (row for output in outputs.get("lsblk", ()) for row in _rows(output)):
+    mapped = capture.path_devices
+    map_names = {map_.name for map_ in capture.maps}
+    mounts = defaultdict[str, list[str]](list)
+    for row in _lsblk_rows(outputs):
         if SCSI_DISK.fullmatch(row.name):
-            mounts[row.name] += [word for word in row.words if word.startswith("/") and not word.startswith("/dev/")]
+            mounts[row.name] += row.mount_points
             if row.name.isalpha() and (wwn := _WWN.search(" ".join(row.words))):
                 tree.wwids[row.name] = f"3{wwn[1]}"
-            continue
-        for parent in row.parents:
-            is_map = row.name in maps or "mpath" in row.words or "mpath_member" in parent.words
-            if (disk := SCSI_DISK.fullmatch(parent.name)) and disk[1] not in mapped and not is_map:
-                is_volume = "lvm" in row.words or "LVM2_member" in parent.words
-                tree.add(f"block/{disk[1]}/holders/dm-{row.name}")
-                tree.write(f"block/dm-{row.name}/dm", name=row.name, uuid="LVM-" if is_volume else "")
-    for line in lines_of(outputs, "mounted"):
-        if (found := _MOUNT.fullmatch(line) or _FOUND_MOUNT.fullmatch(line)) and found["device"].startswith("sd"):
-            mounts[found["device"]].append(found["place"])
-    links = [*lines_of(outputs, "links")]
-    tree.wwids |= {found[2]: found[1] for found in map(_BY_ID.search, links) if found}
-    _join_paths({found[2]: found[1] for found in map(_BY_NUMBER.search, links) if found}, outputs, capture, tree)
-    for map_ in capture.maps:  # a report can have another kind of id than multipathd uses
-        tree.wwids |= {path.dev: map_.uuid for path in paths(map_) if SCSI_DISK.fullmatch(path.dev)}
+        elif row.name not in map_names and "mpath" not in row.words:
+            _add_holder(row, mapped, tree)
+    for device, place in _mounted(outputs):
+        if device.startswith("sd"):
+            mounts[device].append(place)
+    _add_wwids(outputs, capture, tree)
     volumes = [device.device for device in (lvm(outputs) or Lvm()).devices]
     for name in filter(None, map(SCSI_DISK.fullmatch, (*mounts, *tree.wwids, *volumes))):
         tree.add(directory_of(name))
     return {f"/dev/{device}": [*dict.fromkeys(places)] for device, places in mounts.items() if places}
 
 
-def add_stacks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: Tree) -> Mounts:
+def _add_holder(row: _Row, mapped: set[str], tree: Tree) -> None:
+    """Add a device as the holder of the disks below it, except the paths of maps."""
+    for parent in row.parents:
+        disk = SCSI_DISK.fullmatch(parent.name)
+        if disk and disk[1] not in mapped and "mpath_member" not in parent.words:
+            is_volume = "lvm" in row.words or "LVM2_member" in parent.words
+            tree.add(f"block/{disk[1]}/holders/dm-{row.name}")
+            tree.write(f"block/dm-{row.name}/dm", name=row.name, uuid="LVM-" if is_volume else "")
+
+
+def _add_wwids(outputs: BySubject, capture: Capture, tree: Tree) -> None:
+    """Add the WWIDs of disks from the links of udev and from the maps."""
+    links = [*lines_of(outputs, "links")]
+    tree.wwids |= {link[2]: link[1] for link in map(_BY_ID.search, links) if link}
+    _join_paths({link[2]: link[1] for link in map(_BY_NUMBER.search, links) if link}, outputs, capture, tree)
+    for map_ in capture.maps:  # a report can have another kind of id than multipathd uses
+        tree.wwids |= {path.dev: map_.uuid for path in paths(map_) if SCSI_DISK.fullmatch(path.dev)}
+
+
+def add_stacks(outputs: BySubject, capture: Capture, tree: Tree) -> Mounts:
     """Add the maps to a tree, and the devices on them and on namespaces. Return the mount points of all devices."""
     devices = {lun.name: lun.sysfs for lun in capture.maps} | {lun.sysfs: lun.sysfs for lun in capture.namespaces}
-    wwids, mounts = {lun.name: lun.uuid for lun in capture.maps}, defaultdict[str | None, list[str]](list)
+    wwids = {lun.name: lun.uuid for lun in capture.maps}
+    mounts = defaultdict[str | None, list[str]](list)
     numbered = dict(re.findall(r" (\S+) -> \.\./(dm-[0-9]+)$", "\n".join(lines_of(outputs, "links")), re.MULTILINE))
     for name, wwid in wwids.items():
         tree.write(f"block/{devices[name]}/dm", name=name, uuid=f"mpath-{wwid}")
-    for row in (row for output in outputs.get("lsblk", ()) for row in _rows(output)):
-        for parent in (each for each in row.parents if each.name in devices and row.name not in wwids):
-            if row.name.startswith(f"{devices[parent.name]}p"):
+    for row in _lsblk_rows(outputs):
+        for parent in row.parents:
+            if parent.name not in devices or row.name in wwids:
+                continue
+            if row.name.startswith(f"{devices[parent.name]}p"):  # a partition of a namespace
                 devices[row.name] = f"{devices[parent.name]}/{row.name}"
                 tree.add(f"block/{devices[row.name]}")
                 continue
@@ -108,33 +126,23 @@ def add_stacks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: 
             tree.add(f"block/{devices[parent.name]}/holders/{dm}")
             tree.add(f"block/{dm}/slaves/{devices[parent.name].rpartition('/')[2]}")
             tree.write(f"block/{dm}/dm", name=row.name, uuid=uuid)
-        places = [word for word in row.words if word.startswith("/") and not word.startswith("/dev/")]
-        mounts[
-            f"/dev/{row.name}" if re.fullmatch(r"sd[a-z]+[0-9]*|nvme\w+", row.name) else f"/dev/mapper/{row.name}"
-        ] += places
-    for line in lines_of(outputs, "mounted"):
-        if found := _MOUNT.fullmatch(line) or _FOUND_MOUNT.fullmatch(line):
-            mounts[f"/dev/{found['device']}"].append(found["place"])
+        directory = "/dev" if re.fullmatch(r"sd[a-z]+[0-9]*|nvme\w+", row.name) else "/dev/mapper"
+        mounts[f"{directory}/{row.name}"] += row.mount_points
+    for device, place in _mounted(outputs):
+        mounts[f"/dev/{device}"].append(place)
     return mounts
 
 
-def listed_volumes(outputs: Mapping[str, Sequence[Output]], luns: Sequence[Map]) -> tuple[Volume, ...]:
+def listed_volumes(outputs: BySubject, luns: Sequence[Map]) -> tuple[Volume, ...]:
     """Return the devices that the tree of lsblk places, and the LUNs themselves if the mounts are known."""
-    rows = [row for output in outputs.get("lsblk", ()) for row in _rows(output) if row.number]
+    rows = [row for row in _lsblk_rows(outputs) if row.number]
     if not rows and "mounted" not in outputs:
         return ()
     below = _luns_below(rows, luns)
-    dm_majors = {row.number.partition(":")[0] for row in rows if _DM_TYPES.intersection(row.words)}
-    devices = {}
-    for row in rows:
-        major, _, minor = row.number.partition(":")
-        if major in dm_majors and row.name in below:
-            devices[row.name] = f"dm-{minor}"
-        elif row.name.startswith(("nvme", "md")) and below.get(row.name):
-            devices[row.name] = row.name
-    places = _mount_points(outputs, rows)
+    devices = _kernel_names(rows, below)
     if "mounted" in outputs:
         devices |= {_listed_name(lun): lun.sysfs for lun in luns if lun.sysfs}
+    places = _mount_points(outputs, rows)
     # the mounts can have a device under a name that nothing explains
     has_all = any(map(_ROOT_MOUNT.match, lines_of(outputs, "mounted"))) and not any("/" in name for name in places)
     has_column = any("MOUNTPOINT" in line and "=" not in line for line in lines_of(outputs, "lsblk"))
@@ -145,6 +153,19 @@ def listed_volumes(outputs: Mapping[str, Sequence[Output]], luns: Sequence[Map])
         place = places.get(name) or places.get(device) or without_mount
         volumes.append(Volume(device, tuple(sorted(below[name])), place))
     return tuple(volumes)
+
+
+def _kernel_names(rows: Sequence[_Row], below: Mapping[str, set[str]]) -> dict[str, str]:
+    """Return the kernel's names, which a log uses, for the volumes of known origin. They are by the name in lsblk."""
+    dm_majors = {row.number.partition(":")[0] for row in rows if _DM_TYPES.intersection(row.words)}
+    devices = {}
+    for row in rows:
+        major, _, minor = row.number.partition(":")
+        if major in dm_majors and row.name in below:
+            devices[row.name] = f"dm-{minor}"
+        elif row.name.startswith(("nvme", "md")) and below.get(row.name):
+            devices[row.name] = row.name
+    return devices
 
 
 def _listed_name(lun: Map) -> str:
@@ -169,17 +190,26 @@ def _luns_below(rows: Sequence[_Row], luns: Sequence[Map]) -> dict[str, set[str]
     return below
 
 
-def _mount_points(outputs: Mapping[str, Sequence[Output]], rows: Sequence[_Row]) -> dict[str, str]:
+def _mount_points(outputs: BySubject, rows: Sequence[_Row]) -> dict[str, str]:
     """Return the first mount point of each device, by the name that lsblk gives it."""
     places = dict[str, str]()
+    for device, place in _mounted(outputs):
+        places.setdefault(device.removeprefix("mapper/"), place)
+    for row in rows:
+        for place in row.mount_points:
+            places.setdefault(row.name, place)
+    return places
+
+
+def _mounted(outputs: BySubject) -> Iterator[tuple[str, str]]:
+    """Yield each device below /dev with its mount point, from `mount` or `findmnt`."""
     for line in lines_of(outputs, "mounted"):
         if mount := _MOUNT.fullmatch(line) or _FOUND_MOUNT.fullmatch(line):
-            places.setdefault(mount["device"].removeprefix("mapper/"), mount["place"])
-    for row in rows:
-        for word in row.words:
-            if word.startswith("/") and not word.startswith("/dev/"):
-                places.setdefault(row.name, word)
-    return places
+            yield mount["device"], mount["place"]
+
+
+def _lsblk_rows(outputs: BySubject) -> Iterator[_Row]:
+    return (row for output in outputs.get("lsblk", ()) for row in _rows(output))
 
 
 def _rows(output: Output) -> Iterator[_Row]:
@@ -201,31 +231,34 @@ def _rows(output: Output) -> Iterator[_Row]:
             yield row
 
 
-def _join_paths(
-    numbers: Mapping[str, str], outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: Tree
-) -> None:
-    """Give one WWID to the disks that have one LUN number at one array."""
-    targets = {
-        disk: (port.target or "").partition("@")[0]
-        for each in outputs.get("links", ())
-        for disk, port in by_path(each, tree)
-    }
-    array = {target: target for target in targets.values()}
-    for its in map(paths, capture.maps):  # ports that serve one LUN belong to one array
-        ends = [array[targets[path.dev]] for path in its if path.dev in targets]
-        if len({*ends}) > 1:
-            array = {target: ends[0] if name in ends else name for target, name in array.items()}
-    mapped, alike = {path.dev for path in paths(*capture.maps)}, defaultdict[tuple[str, str], list[str]](list)
+def _join_paths(numbers: Mapping[str, str], outputs: BySubject, capture: Capture, tree: Tree) -> None:
+    """Give one WWID to the disks that have one LUN number at one array. `numbers` is by disk."""
+    ports = (pair for output in outputs.get("links", ()) for pair in by_path(output, tree))
+    targets = {disk: (port.target or "").partition("@")[0] for disk, port in ports}
+    arrays = _arrays(targets, capture.maps)
+    mapped = capture.path_devices
+    disks_by_lun = defaultdict[tuple[str, str], list[str]](list)
     for disk, target in targets.items():
         if disk in numbers and disk not in mapped:
-            alike[array[target], numbers[disk]].append(disk)
-    for (_, number), disks in alike.items():
-        known = {tree.wwids[disk] for disk in disks if disk in tree.wwids}
-        if disks[1:] and len(known) < 2:
-            tree.wwids |= dict.fromkeys(disks, known.pop() if known else f"{number} ({', '.join(sorted(disks)[:8])})")
+            disks_by_lun[arrays[target], numbers[disk]].append(disk)
+    for (_, number), disks in disks_by_lun.items():
+        wwids = {tree.wwids[disk] for disk in disks if disk in tree.wwids}
+        if len(disks) > 1 and len(wwids) < 2:
+            wwid = wwids.pop() if wwids else f"{number} ({', '.join(sorted(disks)[:8])})"
+            tree.wwids |= dict.fromkeys(disks, wwid)
 
 
-def lvm(outputs: Mapping[str, Sequence[Output]]) -> Lvm | None:
+def _arrays(targets: Mapping[str, str], maps: Sequence[Map]) -> dict[str, str]:
+    """Return for each target the one that stands for its array. `targets` is by disk."""
+    arrays = {target: target for target in targets.values()}
+    for map_ in maps:  # ports that serve one LUN belong to one array
+        ends = [arrays[targets[path.dev]] for path in paths(map_) if path.dev in targets]
+        if len(set(ends)) > 1:
+            arrays = {target: ends[0] if array in ends else array for target, array in arrays.items()}
+    return arrays
+
+
+def lvm(outputs: BySubject) -> Lvm | None:
     """Return the devices in the output of `pvs`, None without one that can be read."""
     lines, devices = [*lines_of(outputs, "pvs")], dict[str, LvmDevice]()
     for line in lines:

@@ -75,7 +75,8 @@ def _joined(captures: Sequence[Capture], hosts: Sequence[str]) -> dict[int, Capt
         else:
             listings[place] = host
     named = [*filter(None, logs)]
-    if "" in logs and len(named) == 1 and all(not host or _is_same(host, named[0]) for host in listings.values()):
+    is_one_host = len(named) == 1 and all(not host or _is_same(host, named[0]) for host in listings.values())
+    if is_one_host and "" in logs:
         logs[named[0]] += logs.pop("")
     result = {place: captures[place] for place in listings}
     for host, places in logs.items():
