@@ -10,6 +10,7 @@ from pathfleet.core.config.rollout import applied
 from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.accepting import plan
 from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.doctor.problems.examined import RouteTroubles
 from pathfleet.core.doctor.rules import NOW as CURRENT
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.maps.health import Flag
@@ -188,7 +189,7 @@ def test_only_a_changed_problem_is_an_event():
 
 
 def test_a_defect_in_one_rule_hides_no_other_problem():
-    examined = replace(view_of({"a": values(active=0)}, NOW).examined(NOW), failing_routes=None)
+    examined = replace(view_of({"a": values(active=0)}, NOW).examined(NOW), routes=RouteTroubles(failing=None))
     assert [each.code for each in problems(examined)] == ["luns-failed", "check-failed"]
 
 

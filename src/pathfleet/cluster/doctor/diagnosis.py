@@ -121,7 +121,8 @@ async def of_cluster(
     others = nodes_to_ask.Relied() if asker is None else nodes_to_ask.relied(examined.columns, chosen, examined.now)
     unexamined += [*unread, *others.unexamined]
     exposed = () if examined.store_trouble else await exposed_routes(store)
-    found = await asyncio.to_thread(_diagnosis, replace(examined, facts=facts, exposed_routes=exposed), unexamined)
+    routes = replace(examined.routes, exposed=exposed)
+    found = await asyncio.to_thread(_diagnosis, replace(examined, facts=facts, routes=routes), unexamined)
     return replace(found, examined=sorted((*found.examined, *others.nodes)), age=others.age)
 
 

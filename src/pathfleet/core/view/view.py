@@ -14,7 +14,7 @@ from msgspec.structs import asdict, replace
 from pathfleet.core.doctor.diagnosis import in_turn
 from pathfleet.core.doctor.findings import Examined, Rule
 from pathfleet.core.doctor.problems.assembly import ForAlerts, joined, problem_of
-from pathfleet.core.doctor.problems.examined import Captured, Noticed
+from pathfleet.core.doctor.problems.examined import Captured, Noticed, RouteTroubles
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.fabric import windows
@@ -326,8 +326,7 @@ class View:
             is_rolling=is_rolling,
             captured=self.captured,
             damaged=source.damaged,
-            failing_routes=source.failing_routes,
-            lacks_routes=source.lacks_routes,
+            routes=RouteTroubles(source.failing_routes, has_none=source.lacks_routes),
             defects=(files.defect,) if files.defect else (),
             warnings=tuple(filter(None, (self.fabric.trouble, self.fabric.windows_trouble))),
             planned=self.fabric.rechecked,

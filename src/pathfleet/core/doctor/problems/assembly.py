@@ -96,16 +96,17 @@ def _by_problem(rule: Rule, matches: Iterable[Match], examined: Examined) -> Ite
 
 
 def _worst(rule: Rule, matches: Iterable[Match]) -> Severity:
-    return min((each.severity or rule.severity for each in matches), key=SEVERITIES.index)
+    return min((match.severity or rule.severity for match in matches), key=SEVERITIES.index)
 
 
 def _as_one(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match:
     """Return one match with the evidence and nodes of all. It is muted only if all are."""
-    first, nodes = matches[0], tuple(in_order({node for each in matches for node in each.nodes}))
-    seen = "; ".join(dict.fromkeys(each.seen for each in matches))
-    mute = first.mute if all(each.mute for each in matches) else None
+    first = matches[0]
+    nodes = tuple(in_order({node for match in matches for node in match.nodes}))
+    seen = "; ".join(dict.fromkeys(match.seen for match in matches))
+    mute = first.mute if all(match.mute for match in matches) else None
     whole = replace(first, seen=seen, nodes=nodes, severity=_worst(rule, matches), mute=mute)
-    if first.kind == "node" and nodes[1:]:
+    if first.kind == "node" and len(nodes) > 1:
         return rule.with_remedy(
             replace(whole, kind="cluster", subject="cluster").with_wording(remedy=None, steps=()), examined
         )

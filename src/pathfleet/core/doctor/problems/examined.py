@@ -154,6 +154,17 @@ class Captured(Struct, frozen=True):
     offline: frozenset[str] = frozenset()
 
 
+class RouteTroubles(Struct, frozen=True):
+    """What is wrong with the notification targets of the cluster. Each pair is a name and a reason."""
+
+    #: Alerts do not reach these.
+    failing: tuple[tuple[str, str], ...] = ()
+    #: Their secrets can travel without TLS. Only the doctor checks that.
+    exposed: tuple[tuple[str, str], ...] = ()
+    #: The cluster is known to have no notification target.
+    has_none: bool = False
+
+
 class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     """Everything that the rules examine, at `now` (epoch seconds).
 
@@ -198,8 +209,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     earlier: Examination | None = None
     #: The members of a Proxmox VE cluster whose agent was removed.
     forgotten: tuple[str, ...] = ()
-    #: The routes that alerts do not reach, each with the reason.
-    failing_routes: tuple[tuple[str, str], ...] = ()
+    routes: RouteTroubles = RouteTroubles()
     notes: Notes = NO_NOTES
     #: The work of several steps that has begun and is not finished.
     runs: tuple[Run, ...] = ()
@@ -213,8 +223,6 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     is_partial: bool = False
     #: The WWIDs and names of maps in the configurations of guests, if these were read.
     named_by_guests: frozenset[str] = frozenset()
-    #: The cluster is known to have no notification target.
-    lacks_routes: bool = False
     #: The configurations of guests, if these were read.
     guests: _ConfiguredGuests | None = None
     #: Returns the `lun_arrays`, which are rarely needed.
@@ -223,8 +231,6 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     went_down: Callable[[Sequence[tuple[str, FailedIo]]], str] | None = None
     #: A node judges itself without the store, so the other members and its own examination are unknown.
     is_store_unread: bool = False
-    #: The routes whose secrets can travel without TLS, each with the reason. Only the doctor checks that.
-    exposed_routes: tuple[tuple[str, str], ...] = ()
 
     @property
     def is_audit(self) -> bool:
@@ -338,40 +344,41 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     @cached_property
     def results(self) -> Mapping[str, Examination]:
         """The facts that nodes compare, by node: as examined now, or else as published."""
-        published = {node: found for node, each in self.columns.items() if (found := each.published.examination)}
+        results = {node: column.published.examination for node, column in self.columns.items()}
+        published = {node: result for node, result in results.items() if result}
         return published | {node: traits.traits_of(facts) for node, facts in self.facts.items()}
 
     @cached_property
     def next_boots(self) -> Mapping[str, NextBoot]:
         """What returns after a boot of each node that has looked: as examined now, or else as published."""
-        found, demand = {}, self.demand
+        boots = {}
         for node in self.nodes:
             last = self.earlier or (self.columns[node].published.examination if node in self.columns else None)
             boot = last.boot if last else None
             if facts := self.facts.get(node):
-                boot = with_earlier(forecast(facts, self.storages, demand, self.configuration.wwids), facts, boot)
+                boot = with_earlier(forecast(facts, self.storages, self.demand, self.configuration.wwids), facts, boot)
             if boot is not None:
-                found[node] = boot
-        return found
+                boots[node] = boot
+        return boots
 
     @cached_property
     def published(self) -> Mapping[str, list[tuple[str, LocalMatch]]]:
         """The published matches with their nodes, by code. Current facts replace those that they can judge."""
-        found: dict[str, list[tuple[str, LocalMatch]]] = {}
+        by_code: dict[str, list[tuple[str, LocalMatch]]] = {}
         for node, column in self.columns.items():
             lacks = lacking(self.facts[node]) if node in self.facts else None
-            for each in column.published.examination.matches if column.published.examination else ():
-                if lacks is None or not lacks.isdisjoint(each.used):
-                    found.setdefault(each.code, []).append((node, each))
-        return found
+            for match in column.published.examination.matches if column.published.examination else ():
+                if lacks is None or not lacks.isdisjoint(match.used):
+                    by_code.setdefault(match.code, []).append((node, match))
+        return by_code
 
     @cached_property
     def weak(self) -> Mapping[str, Collection[str]]:
         """The LUNs on each node that have a single point of failure, unlike on its peers. None in an audit."""
-        found: dict[str, set[str]] = {}
-        for each in self.weaknesses if self.captures is None else ():
-            found.setdefault(each.node, set()).update(each.luns if each.part else ())
-        return found
+        by_node: dict[str, set[str]] = {}
+        for weakness in self.weaknesses if self.captures is None else ():
+            by_node.setdefault(weakness.node, set()).update(weakness.luns if weakness.part else ())
+        return by_node
 
     @cached_property
     def luns(self) -> Collection[str]:
@@ -379,15 +386,15 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         if self.noticed:
             return self.noticed.luns
         examined = (map_.wwid for facts in self.facts.values() for map_ in facts.maps or ())
-        return set(examined).union(*(of for each in self.columns.values() for of in (each.maps, each.had)))
+        return set(examined).union(*(maps for column in self.columns.values() for maps in (column.maps, column.had)))
 
     @cached_property
     def _marked(self) -> Mapping[str, str | None]:
-        found: dict[str, str | None] = {}
+        by_mark: dict[str, str | None] = {}
         for wwid in self.luns:
             mark = examination.mark(wwid)
-            found[mark] = None if mark in found else wwid
-        return found
+            by_mark[mark] = None if mark in by_mark else wwid
+        return by_mark
 
     def luns_of(self, marks: Iterable[str]) -> list[str]:
         """Return the LUNs with these marks, without those that are unknown or share their mark."""
@@ -395,13 +402,13 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 
     def answers(self, trait: str, *, differing: bool = False) -> dict[str, traits.Answers]:
         """Return the values of a trait with their nodes by WWID, or only those for which nodes are `differing`."""
-        found = traits.answers(self.results, trait, differing=differing)
-        return {wwid: values for mark, values in found.items() for wwid in self.luns_of([mark])}
+        by_mark = traits.answers(self.results, trait, differing=differing)
+        return {wwid: values for mark, values in by_mark.items() for wwid in self.luns_of([mark])}
 
     @cached_property
     def unlisted(self) -> Mapping[str, Collection[str]]:
         """For each node whose `wwids` file was read, the LUNs of its maps that the file lacks."""
-        texts = ((node, each.traits.get(examination.UNLISTED)) for node, each in self.results.items())
+        texts = ((node, result.traits.get(examination.UNLISTED)) for node, result in self.results.items())
         return {node: self.luns_of(examination.split(text.partition("=")[0])) for node, text in texts if text}
 
     def is_retiring(self, node: str, wwid: str) -> bool:
@@ -433,13 +440,14 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     @cached_property
     def unscanned(self) -> Mapping[str, Unscanned]:
         """By node, the LUNs that lack paths over connections that work for other LUNs."""
-        found, luns = {}, cache(lambda marks: frozenset(self.luns_of(examination.split(marks))))
+        by_node = {}
+        luns = cache(lambda marks: frozenset(self.luns_of(examination.split(marks))))
         for node, result in self.results.items():
             marks, _, value = result.traits.get(examination.UNSCANNED, "").partition("=")
             if marks:
                 hosts, *ports = value.split(";")
-                found[node] = Unscanned(luns(marks), tuple(re.findall(r"host[0-9]{1,9}", hosts)), tuple(ports))
-        return found
+                by_node[node] = Unscanned(luns(marks), tuple(re.findall(r"host[0-9]{1,9}", hosts)), tuple(ports))
+        return by_node
 
     @cached_property
     def broken(self) -> tuple[Broken, ...]:
@@ -524,7 +532,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     def namespaces(self) -> frozenset[str]:
         """The LUNs whose paths the kernel of some node handles itself."""
         return frozenset[str]().union(
-            *(of for each in self.columns.values() for of in (each.nvme.maps, each.nvme.had))
+            *(maps for column in self.columns.values() for maps in (column.nvme.maps, column.nvme.had))
         )
 
     @cached_property
@@ -547,13 +555,13 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
             causes = (cause for cause in self.causes_of(code) if subject_of(cause) == subject)
             return tuple(Affected(frozenset(cause.nodes), frozenset(cause.luns)) for cause in causes)
         nodes: dict[str, set[str]] = {}
-        for each in self.broken:
-            if each.code == code and subject in (None, "cluster", each.wwid, each.node):
-                nodes.setdefault(each.wwid, set()).add(each.node)
+        for cell in self.broken:
+            if cell.code == code and subject in (None, "cluster", cell.wwid, cell.node):
+                nodes.setdefault(cell.wwid, set()).add(cell.node)
         groups: dict[frozenset[str], set[str]] = {}
-        for wwid, of in nodes.items():
-            groups.setdefault(frozenset(of), set()).add(wwid)
-        return tuple(Affected(of, frozenset(luns)) for of, luns in groups.items())
+        for wwid, lun_nodes in nodes.items():
+            groups.setdefault(frozenset(lun_nodes), set()).add(wwid)
+        return tuple(Affected(lun_nodes, frozenset(luns)) for lun_nodes, luns in groups.items())
 
     @cached_property
     def nodes(self) -> list[str]:
@@ -594,7 +602,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     def flagged(self, flag: str, but: Mapping[str, Collection[str]] = {}) -> Iterator[NodeMap]:
         """Yield every map with a flag, `but` not those of these LUNs by node."""
         if self.noticed is None:
-            yield from (each for each in self.maps() if flag in each.flags and each.wwid not in but.get(each.node, ()))
+            yield from (map_ for map_ in self.maps() if flag in map_.flags and map_.wwid not in but.get(map_.node, ()))
             return
         troubled = [node for node, cells in self.noticed.cells.items() if cells and node in self.columns]
         for node in sorted(troubled):
@@ -636,7 +644,9 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         for map_ in self.maps():
             if map_.name:
                 names.setdefault(map_.wwid, set()).add(map_.name)
-        return {wwid: min(of) for wwid, of in names.items() if len(of) == 1 and of != {wwid}}
+        return {
+            wwid: min(all_names) for wwid, all_names in names.items() if len(all_names) == 1 and all_names != {wwid}
+        }
 
 
 def lacking(facts: NodeFacts) -> frozenset[str]:
@@ -664,7 +674,7 @@ def _lacks_answers(facts: NodeFacts) -> bool:
 
 def code_of(cause: CauseEntry) -> str:
     """Return the code of the finding about a cause."""
-    if any(each.effect == "stalled" for each in cause.cells):
+    if any(block.effect == "stalled" for block in cause.cells):
         return "io-stalled"
     if mode_of(cause.id) is Mode.STALLED and (cause.disks or not cause.luns):  # what waits has no cell
         return "io-stalled"

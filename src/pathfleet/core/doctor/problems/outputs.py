@@ -91,9 +91,9 @@ def concerned(cells: Iterable[tuple[str, str, str]]) -> tuple[Concerned, ...]:
     for wwid, node, reason in cells:
         nodes.setdefault((wwid, reason), []).append(node)
     luns: dict[tuple[tuple[str, ...], str], list[str]] = {}
-    for (wwid, reason), of in sorted(nodes.items()):
-        luns.setdefault((tuple(of), reason), []).append(wwid)
-    return tuple(Concerned(of, tuple(wwids), reason) for (of, reason), wwids in luns.items())
+    for (wwid, reason), lun_nodes in sorted(nodes.items()):
+        luns.setdefault((tuple(lun_nodes), reason), []).append(wwid)
+    return tuple(Concerned(lun_nodes, tuple(wwids), reason) for (lun_nodes, reason), wwids in luns.items())
 
 
 class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):

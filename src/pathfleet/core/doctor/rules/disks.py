@@ -278,7 +278,8 @@ def _without_any_map(node: str, facts: NodeFacts, examined: Examined) -> Iterato
     for wwid, paths in disks.luns.items():
         if wwid in mapped or examined.is_on_demand(node, wwid):
             continue
-        is_meant = len(paths) > 1 and wwid in (disks.choice.wwids or ()) and all(disk.state for disk in paths)
+        is_in_wwids = wwid in (disks.choice.wwids or ())
+        is_meant = is_in_wwids and len(paths) > 1 and all(disk.state for disk in paths)
         for accounts in _outside(disks, wwid):
             if wwid in fstab_lines:
                 match = _disks_match(node, wwid, accounts, is_fault=True)

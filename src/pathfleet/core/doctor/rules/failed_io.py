@@ -324,7 +324,7 @@ def _incident_match(incident: Incident, examined: Examined) -> Match:
 
 
 def _without_words(incident: Incident, failed: Collection[NodeFailure], examined: Examined) -> Match:
-    """Return the match of an incident. The only one has the id `io-failed:cluster`."""
+    """Return the match of an incident without its title and evidence. The only one has the id `io-failed:cluster`."""
     nodes = tuple(in_order({failure.node for failure in failed}))
     cells = _cells(failed)
     is_refused = any(is_answer(event) for failure in failed for event in failure.io.events)
@@ -459,6 +459,7 @@ def _as_warning(match: Match, failed: Collection[NodeFailure], array: str, exami
 
 
 def _to_check_since(failed: Collection[NodeFailure], now: int) -> str:
+    """Return the end of a sentence with the time of failures, and a sentence with their users."""
     return f"{period(failed, now)}. Check {_user_names([(failure.node, failure.io) for failure in failed])}"
 
 

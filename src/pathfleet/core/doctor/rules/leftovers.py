@@ -87,12 +87,12 @@ def stale_disks(examined: Examined) -> Iterator[Match]:
 def _with_only_stale_disks(facts: NodeFacts) -> dict[str, list[Disk]]:
     """Return the LUNs whose disks are all stale and in no map, with these disks."""
     stale = set(facts.stale)
-    if not stale:
+    if not stale or not facts.disks:
         return {}
-    by_lun = defaultdict[str, list[Disk]](list)
-    for disk in facts.disks or ():
-        if disk.wwid:
-            by_lun[disk.wwid].append(disk)
     # a LUN with a map has its own findings, and `retire` would also delete a disk that still works
-    others = {disk.wwid for disk in facts.disks or () if disk.map or disk.device not in stale}
-    return {wwid: disks for wwid, disks in by_lun.items() if wwid not in others}
+    left_out = {disk.wwid for disk in facts.disks if disk.map or disk.device not in stale}
+    by_lun = defaultdict[str, list[Disk]](list)
+    for disk in facts.disks:
+        if disk.wwid and disk.wwid not in left_out:
+            by_lun[disk.wwid].append(disk)
+    return by_lun

@@ -67,11 +67,11 @@ def _has_loss(node: str, examined: Examined) -> bool:
     return bool(result and result.not_logged_in)
 
 
-def _logins(records: _Sessions) -> str:
+def _login_commands(records: _Sessions) -> str:
     return record_commands(records, "--login")
 
 
-def _if_unused(records: _Sessions) -> str:
+def _deletion_advice(records: _Sessions) -> str:
     return _IF_UNUSED.format(record_commands(records[:1], "-o delete"))
 
 
@@ -80,7 +80,7 @@ def _if_unused(records: _Sessions) -> str:
     "warning",
     "An iSCSI node record is automatic, but has no session and so gives no path. This is only advice if the "
     "portal may be unused on purpose, such as a management port.",
-    f"On NODE, run {_logins([Session()])}. {_IF_IT_FAILS} {_if_unused([Session()])}",
+    f"On NODE, run {_login_commands([Session()])}. {_IF_IT_FAILS} {_deletion_advice([Session()])}",
     title="iSCSI portals have no session from {nodes}",
     action="log in, or delete the records",
     groups=(PARTS,),
@@ -114,7 +114,7 @@ def _maybe_unused_portals(examined: Examined) -> Iterator[Match]:
     for records, bare in _alike(examined, stale_records):
         match = _with_login_steps(bare, records, examined)
         if match.evidence.events:  # the steps against a logged refusal can replace the usual ones
-            match = match.with_wording(steps=(*match.wording.steps, verbatim(_if_unused(records))))
+            match = match.with_wording(steps=(*match.wording.steps, verbatim(_deletion_advice(records))))
         match = replace(match, severity="info", key=f"{match.key or match.subject}:info", is_advice=True)
         yield match.with_wording(title=f"iSCSI portals that may be unused have no session from {listed(match.nodes)}")
 
@@ -123,7 +123,12 @@ def _with_login_steps(match: Match, records: _Sessions, examined: Examined) -> M
     """Return a match with the commands that log in, or with the repair of a refusal that the logs show."""
     from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
 
-    steps = step("On NODE,"), verbatim(f"run {_logins(records)}."), step(_IF_IT_FAILS), verbatim(_if_unused(records))
+    steps = (
+        step("On NODE,"),
+        verbatim(f"run {_login_commands(records)}."),
+        step(_IF_IT_FAILS),
+        verbatim(_deletion_advice(records)),
+    )
     return logged_reasons.with_refusals(match.with_wording(steps=steps), records, examined)
 
 
@@ -144,7 +149,7 @@ def without_any_session(examined: Examined) -> Iterator[Match]:
             title=f"No iSCSI login has succeeded on {listed(match.nodes)}",
             meaning="The node has automatic iSCSI node records, but no session and so no LUN.",
             action="log in, and read the error",
-            steps=(step("On NODE,"), verbatim(f"run {_logins(records)}."), step(_IF_ALL_FAIL)),
+            steps=(step("On NODE,"), verbatim(f"run {_login_commands(records)}."), step(_IF_ALL_FAIL)),
         )
         yield logged_reasons.with_login_faults(failed, records, examined)
 
@@ -186,7 +191,7 @@ def if_not_logged_in(examined: Examined, match: Match) -> Match:
         lacking.append(result.pathless.lacking[:MOST] if result and result.pathless else ())
     if not lacking or not all(lacking):
         return match
-    login = f"On {listed(match.nodes[:1])}, run {_logins(lacking[0])}."
+    login = f"On {listed(match.nodes[:1])}, run {_login_commands(lacking[0])}."
     if len(lacking) > 1:
         login += " Log in to the missing portals of the other nodes too."
     steps = verbatim(login), step("If that does not help, check the array and the network.")

@@ -133,7 +133,7 @@ def _for_pool(examined: Examined, match: Match) -> Match:
     return match.with_wording(action="import the pool from the map", steps=(remedy,))
 
 
-def _move_to_map(create_map: str) -> str:
+def _remedy_to_use_map(create_map: str) -> str:
     return (
         "If a blacklist on NODE hides the LUN, remove that line. Stop what `lsblk /dev/DEV` shows, or export the ZFS "
         f"pool. Start multipathd if it does not run. {create_map}, so that the LUN has a map with all its paths. "
@@ -146,8 +146,8 @@ def _move_to_map(create_map: str) -> str:
     "warning",
     "A file system, ZFS pool or device uses a single path of a LUN instead of its map. If this path fails, its I/O "
     "fails. If the LUN also has a map, this is an error, because writes through both can destroy data.",
-    _move_to_map(_ADD_WWID),
-    if_managed=_move_to_map(_ALLOW),
+    _remedy_to_use_map(_ADD_WWID),
+    if_managed=_remedy_to_use_map(_ALLOW),
     title="{luns} {are} in use through a single path on {nodes}",
     action="use the map instead of the path",
     is_local=True,
@@ -193,7 +193,7 @@ def _without_map(facts: NodeFacts, wwid: str) -> str:
     return f"; the LUN has {disks} and no map" + (f" because of {lines[0]}" if lines else "")
 
 
-def _reject_paths(family: str = "") -> str:
+def _remedy_to_reject_paths(family: str = "") -> str:
     return (
         "In /etc/lvm/lvm.conf on NODE, section devices, set `multipath_component_detection = 1` and a `global_filter` "
         "that accepts maps and rejects path devices. If LVM has a devices file, it ignores filters: replace each path "
@@ -203,14 +203,14 @@ def _reject_paths(family: str = "") -> str:
 
 
 def _for_distribution(examined: Examined, match: Match) -> Match:
-    return match.with_wording(steps=(step(_reject_paths(examined.distribution(match.nodes))),))
+    return match.with_wording(steps=(step(_remedy_to_reject_paths(examined.distribution(match.nodes))),))
 
 
 @rule(
     "lvm-filter-missing",
     "warning",
     "LVM scans single paths of LUNs. After the next restart, it may use a path before the map exists.",
-    _reject_paths(),
+    _remedy_to_reject_paths(),
     adjust=_for_distribution,
     title="LVM scans single paths on {nodes}",
     action="reject paths in lvm.conf",

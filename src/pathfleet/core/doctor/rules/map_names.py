@@ -71,7 +71,8 @@ def _named_by_nodes(examined: Examined) -> Iterator[Match]:
     for wwid, maps in by_lun(examined.disputed_maps(also=friendly)).items():
         if len(maps) == 1 and len(examined.nodes) > 1:
             continue  # no other node opens a boot LUN
-        if named := [map_ for map_ in maps if FRIENDLY.fullmatch(map_.name or "") and map_.name not in configured]:
+        without_alias = (map_ for map_ in maps if map_.name not in configured)
+        if named := [map_ for map_ in without_alias if FRIENDLY.fullmatch(map_.name or "")]:
             yield of_lun(wwid, named, _names(named))
 
 
@@ -136,7 +137,7 @@ def alias_differs(examined: Examined) -> Iterator[Match]:
         opened = {map_.name for map_ in maps if _is_opened_by_name(map_, examined)}
         is_first_alias = len(aliases) == 1  # each rollout of one passes through this state
         has_other_row = any(alias in shared or FRIENDLY.fullmatch(alias) for alias in aliases)
-        if not is_first_alias and opened.difference(shared):
+        if not is_first_alias and opened.difference(shared):  # `alias-conflict` has the names that LUNs share
             yield match
         elif not has_other_row:
             yield replace(match, is_advice=True, severity="info" if is_first_alias and examined.is_audit else None)

@@ -300,6 +300,7 @@ def config_held(examined: Examined) -> Iterator[Match]:
 
 
 def _holds_back(column: Column) -> bool:
+    """Return whether a node refuses a change that was made without pathfleet."""
     return column.published.applied is not None and column.published.applied.held
 
 
@@ -455,7 +456,8 @@ def executor_has_stopped(column: Column) -> bool:
     applied, info = column.published.applied, column.published.info
     if applied is None or info is None or info.clock_stepped:
         return False
-    boot, known_until = column.published.boot, column.published.stored_at or info.time
+    boot = column.published.boot
+    known_until = column.published.stored_at or info.time
     if boot and boot.new and 0 <= known_until - boot.start <= STALE:  # its first report may still be due
         return False
     return known_until - applied.time > STALE
@@ -480,10 +482,12 @@ def _not_applied(column: Column, digest: str | None) -> str | None:
         return shortened(applied.error, 500) + stopped
     if applied.digest == digest:
         return None
-    return f"it has applied {_short(applied.digest)}, and {_short(digest)} is pending{stopped}"
+    return (
+        f"it has applied {_configuration_name(applied.digest)}, and {_configuration_name(digest)} is pending{stopped}"
+    )
 
 
-def _short(digest: str | None) -> str:
+def _configuration_name(digest: str | None) -> str:
     return f"configuration {shortened(digest, 8)}" if digest else "no cluster configuration"
 
 

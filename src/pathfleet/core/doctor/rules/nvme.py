@@ -244,5 +244,7 @@ def _limit(controller: Controller) -> tuple[int, str] | None:
 def _in_use(examined: Examined, facts: NodeFacts) -> set[str]:
     """Return the LUNs with a storage, a mount or another device on them."""
     luns = {wwid for wwid, expected in examined.expectations.items() if expected.storages and expected.on(facts.node)}
-    busy_disks = (disk for disk in facts.disks or () if disk.holders or disk.mounts)
-    return luns | {disk.wwid for disk in busy_disks if disk.wwid}
+    for disk in facts.disks or ():
+        if disk.wwid and (disk.holders or disk.mounts):
+            luns.add(disk.wwid)
+    return luns

@@ -38,7 +38,7 @@ _UNKNOWN = "Compare `pathfleet config history` with what was intended, and run t
     delay=0,
 )
 def alert_route_failing(examined: Examined) -> Iterator[Match]:
-    for name, why in examined.failing_routes:
+    for name, why in examined.routes.failing:
         match = _route_match(name, why, f"Alerts do not reach the notification target {name}")
         yield replace(match, names={"ROUTE": name})
 
@@ -56,7 +56,7 @@ def _route_match(name: str, why: str, title: str) -> Match:
     action="add it again with TLS",
 )
 def alert_route_without_tls(examined: Examined) -> Iterator[Match]:
-    for name, why in examined.exposed_routes:
+    for name, why in examined.routes.exposed:
         yield _route_match(name, why, f"The notification target {name} can expose its password")
 
 
@@ -73,7 +73,7 @@ def alert_route_without_tls(examined: Examined) -> Iterator[Match]:
     accepted="unwatched",
 )
 def no_notification_target(examined: Examined) -> Iterator[Match]:
-    if examined.lacks_routes and examined.columns:
+    if examined.routes.has_none and examined.columns:
         match = on_cluster("the cluster has no notification target")
         is_acknowledged = any(mute.covers(NO_TARGET, match.subject, ()) for mute in examined.mutes)
         yield replace(match, severity="info", is_advice=True) if is_acknowledged else match

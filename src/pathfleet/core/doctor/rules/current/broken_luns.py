@@ -64,6 +64,7 @@ def _lun_rule(
     groups = more.get("groups", ())
 
     def find(examined: Examined) -> Iterator[Match]:
+        """Yield each match with the most specific remedy that holds for all its cells."""
         for match in _matches(code, severity, examined):
             if all(cell.left_out for cell in match.broken):
                 yield match.with_wording(remedy=_login_remedy(match.broken), action="start multipathd, and log in")

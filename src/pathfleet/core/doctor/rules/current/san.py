@@ -49,7 +49,7 @@ def _cause_rule(
                 cause=cause,
                 wording=Wording(steps=_remedy(cause, examined, may_retire=may_retire)),
             )
-            if severity == "error" and cause.severity == "warning":
+            if severity == "error" and cause.severity == "warning":  # nothing uses its LUNs
                 match = match.with_wording(meaning=WITHOUT_USER)
             if is_planned_work(cause) and cause.maintenance in dict(examined.planned.unsafe):
                 match = match.with_wording(action=STOP_ACTION, steps=(verbatim(STOP_REMEDY),))
