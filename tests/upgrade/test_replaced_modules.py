@@ -44,11 +44,6 @@ def keep_release(library, pid):
     return output
 
 
-def replace_modules(library):
-    shutil.rmtree(library / "pathfleet")
-    shutil.copytree(REPOSITORY / "src/pathfleet", library / "pathfleet")
-
-
 @pytest.mark.parametrize(("launcher", "seen"), [(AS_SERVICE, "old\n"), ((), "third\n")], ids=["own mounts", "shared"])
 def test_only_a_service_with_its_own_mounts_keeps_its_files(tmp_path, launcher, seen):
     module = tmp_path / "library/module"
@@ -90,16 +85,18 @@ async def test_an_outage_between_unpacking_and_restart_is_sent_once_and_ends(tmp
         async with open_store(member.environment["PATHFLEET_STORE"], node="operator"):
             pass  # commands do not create a store
         assert (await member.run("alerts", "routes", "add", "pager", url, "--only-errors")).code == 0
-        async with member.running(*AS_SERVICE) as (agent, _):
+        async with member.running(*AS_SERVICE) as pids:
             (standby,) = await logged(r"alert-standby-ready pid=(\d+)")
-            assert await asyncio.to_thread(keep_release, library, agent) == ""
-            await asyncio.to_thread(replace_modules, library)
+            for pid in pids:
+                assert await asyncio.to_thread(keep_release, library, pid) == ""
+            await asyncio.to_thread(shutil.rmtree, library / "pathfleet")  # the worst case: no module still fits
             os.kill(int(standby), signal.SIGKILL)  # so that the agent must start a program to deliver the page
             change_ports(faults.inflict)
             paged = await until(lambda: keys(received, "begin"), seconds=SECONDS)
             await logged("alert-delivered")
         assert "Traceback" not in member.log()
 
+        await asyncio.to_thread(shutil.copytree, REPOSITORY / "src/pathfleet", library / "pathfleet")
         async with member.running():
             await logged("loop maps 3 failed")
             assert not keys(received, "end")
