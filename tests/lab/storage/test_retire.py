@@ -345,7 +345,7 @@ def test_no_remedy_undoes_an_interrupted_retirement(monkeypatch):
             "finish retiring it"
         }
 
-    monkeypatch.setattr("pathfleet.cluster.storage.retire._delete", fail)
+    monkeypatch.setattr("pathfleet.cluster.storage.retire._delete_paths", fail)
     rehearse(SAN, work)
 
 
