@@ -1,6 +1,6 @@
 """JSON files in the agent's state directory.
 
-Each is read once, and written only on a change. Its owner chooses whether a damaged one stays.
+A `KeptFile` is read once, and written only on a change. Its owner chooses whether a damaged one stays.
 The directory belongs to the agent's user, and so do the files that root writes there. No link in it is followed.
 """
 
