@@ -84,21 +84,23 @@ class NvmeSource:
         """Take the configured numbers of paths. A node without namespaces does not ask for them."""
         namespaces = self._reading.namespaces
         of_all_luns = paths_expected() if namespaces else {}
-        paths = {lun.uuid: of_all_luns[lun.uuid] for lun in namespaces if lun.uuid in of_all_luns}
-        if paths != self.paths_expected:
-            self.paths_expected, self._made_of = paths, ()
+        self.paths_expected = {lun.uuid: of_all_luns[lun.uuid] for lun in namespaces if lun.uuid in of_all_luns}
 
     def snapshot(self, baseline: Mapping[str, int]) -> NodeReading | None:
         """Return the namespaces of the last look, as the same object if nothing changed. None without any NVMe."""
         reading, known = self._reading, self.known
         if reading.error:
             return NodeReading(Daemon.NOT_RESPONDING, reading.error, gone=known.all())
-        if (reading, baseline, known.lost, self._subsystems) != self._made_of:
+        if self._inputs(reading, baseline) != self._made_of:
             self._snapshot = self._judged(reading, baseline)
-            self._made_of = reading, baseline, known.lost, self._subsystems
+            self._made_of = self._inputs(reading, baseline)  # judging can change the lost namespaces
         elif self._snapshot:
             known.update(self._snapshot.verdicts, frozenset)
         return self._snapshot
+
+    def _inputs(self, reading: Reading, baseline: Mapping[str, int]) -> tuple[object, ...]:
+        """Return the values whose change needs a new snapshot."""
+        return reading, baseline, self.paths_expected, self.known.lost, self._subsystems
 
     def _judged(self, reading: Reading, baseline: Mapping[str, int]) -> NodeReading | None:
         facts = replace(reading.facts, baseline=baseline)
