@@ -8,7 +8,7 @@ import pytest
 from pathfleet.agent.fabric.connections import NodeConnections
 from pathfleet.core.fabric.impact.impact import impact
 from pathfleet.core.fabric.model.building import build
-from pathfleet.core.fabric.model.graph import ReportedConnections as Told
+from pathfleet.core.fabric.model.graph import ReportedSan as Told
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.health import Facts, judge
 from pathfleet.core.report import fabric as report

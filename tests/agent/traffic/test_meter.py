@@ -55,7 +55,7 @@ class Host:
         found = await self.collector.collect()
         wwids = tuple(sorted(each.map.uuid for each in found.luns.verdicts))
         lacks = UNPLACED if found.failing else None
-        return graphs.ReportedConnections(self.name, report.decode(stamp(found.connections, 1)), wwids, lacks=lacks)
+        return graphs.ReportedSan(self.name, report.decode(stamp(found.connections, 1)), wwids, lacks=lacks)
 
 
 class Cluster(Bench):

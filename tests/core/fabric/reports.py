@@ -24,7 +24,7 @@ def node(name, pairs, luns=None, *, down=(), **fields):
     report = FabricReport(
         NOW, near, far, nexuses, profiles=tuple(luns.values()), luns=runs, **{"watched": 0, **fields}
     )
-    return graph.ReportedConnections(name, report, tuple(luns))
+    return graph.ReportedSan(name, report, tuple(luns))
 
 
 def fc(link_a="up", array="array", groups=(1, 2)):

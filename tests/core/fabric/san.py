@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.building import build
-from pathfleet.core.fabric.model.graph import Graph, ReportedConnections
+from pathfleet.core.fabric.model.graph import Graph, ReportedSan
 from pathfleet.core.fabric.observation import Known, Observation, observe
 from pathfleet.core.maps.health import health_of
 from pathfleet.core.report import node, report
@@ -100,12 +100,12 @@ class San:
         """Return the graph of what all hosts publish."""
         return build(self.reported_connections())
 
-    def reported_connections(self) -> Iterator[ReportedConnections]:
+    def reported_connections(self) -> Iterator[ReportedSan]:
         """Yield what each host publishes, as it is read back."""
         for host, healthy in self._healthy.items():
             found = self._observed(host, healthy.known)
             report = decode(stamp(found.content(limit=1 << 20), 1))
-            yield ReportedConnections(host, report, tuple(sorted(found.luns)))
+            yield ReportedSan(host, report, tuple(sorted(found.luns)))
 
     def values(self, host: str, now: int) -> dict[str, bytes]:
         """Return all node values that a host publishes."""

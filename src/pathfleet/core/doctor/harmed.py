@@ -34,7 +34,7 @@ from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
 from pathfleet.core.doctor.rules.guests import STUCK_CODES, stuck_in
 from pathfleet.core.doctor.rules.thin_pools import users_of_pool
-from pathfleet.core.fabric.model.graph import ReportedConnections, set_of
+from pathfleet.core.fabric.model.graph import ReportedSan, set_of
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.matrix.causes import WITHOUT_IO, Effect, LunsByNode, add_luns, luns_by_node
 from pathfleet.core.matrix.column import Column
@@ -312,13 +312,11 @@ def _beside_size_zero(column: Column) -> tuple[tuple[str, frozenset[str]], ...]:
     # without their own ports and times, most nodes share a result
     ports = (Initiator("", ""),) * len(report.initiators)
     paths = FabricReport(0, ports, report.targets, report.nexuses, profiles=report.profiles, luns=report.luns)
-    return _harm_of_sized_paths(
-        ReportedConnections("", paths, column.counted_by(report), empty=examination.traits[EMPTY])
-    )
+    return _harm_of_sized_paths(ReportedSan("", paths, column.counted_by(report), empty=examination.traits[EMPTY]))
 
 
 @lru_cache(maxsize=64)
-def _harm_of_sized_paths(reported: ReportedConnections) -> tuple[tuple[str, frozenset[str]], ...]:
+def _harm_of_sized_paths(reported: ReportedSan) -> tuple[tuple[str, frozenset[str]], ...]:
     from pathfleet.core.fabric.model import path_states  # noqa: PLC0415 - `status` loads this module only to print
     from pathfleet.core.fabric.model.lun_groups import lun_groups  # noqa: PLC0415
 

@@ -49,7 +49,7 @@ def titles(patterns, sessions, *, states=("up", "up"), link="up", portals=(A.por
     report = FabricReport(0, initiators, targets, nexuses, profiles=patterns, luns=((0, 1), (1, 1)), watched=0)
     had = [Had(each, ("erp",), awaited=True, faults=MANUAL.faults) for each in sessions]
     told = left_out.not_logged_in(had, lambda _: MANUAL, marks)
-    san = building.build([graph.ReportedConnections("n1", report, ("erp", "log"), left_out=told)])
+    san = building.build([graph.ReportedSan("n1", report, ("erp", "log"), left_out=told)])
     return [title_of(each, san, Names(lambda _: None, {})) for each in causes(san)]
 
 

@@ -16,7 +16,7 @@ from pathfleet.core.fabric.impact.answer import Answer, Impact, harmful_losses, 
 from pathfleet.core.fabric.impact.impact import answers, impact
 from pathfleet.core.fabric.impact.removal import nodes_in_maintenance
 from pathfleet.core.fabric.impact.residents import last_disks, last_users, luns_used_by, narrowed_to
-from pathfleet.core.fabric.model.graph import Graph, LunGroup, Part, ReportedConnections, members, union
+from pathfleet.core.fabric.model.graph import Graph, LunGroup, Part, ReportedSan, members, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.lun_groups import group_of, with_empty_paths
 from pathfleet.core.fabric.model.parts import ConnectionSet
@@ -37,7 +37,7 @@ class LastKnown:
     def __init__(
         self,
         graph: Graph,
-        nodes: Iterable[tuple[ReportedConnections, Host, Mapping[str, MapReport]]],
+        nodes: Iterable[tuple[ReportedSan, Host, Mapping[str, MapReport]]],
         causes: Sequence[Cause],
         now: float,
     ) -> None:
@@ -114,7 +114,7 @@ def _only_in_use(groups: Iterable[LunGroup], host: Host) -> Iterable[LunGroup]:
 
 
 def _last_groups(
-    reported: ReportedConnections, host: Host, former_maps: Mapping[str, MapReport], graph: Graph
+    reported: ReportedSan, host: Host, former_maps: Mapping[str, MapReport], graph: Graph
 ) -> Iterator[LunGroup]:
     """Yield the LUNs of a node that the graph leaves out, grouped by their last reported paths."""
     first_connection = next(members(graph.of_node(host.node)))
@@ -125,7 +125,7 @@ def _last_groups(
 
 
 def _left_out_path_patterns(
-    reported: ReportedConnections, host: Host, former_maps: Mapping[str, MapReport]
+    reported: ReportedSan, host: Host, former_maps: Mapping[str, MapReport]
 ) -> Iterator[tuple[str, tuple[str, ...]]]:
     """Yield pairs of a path pattern and its WWIDs, for the LUNs of a stale report and for unreadable maps."""
     report = reported.report
@@ -144,7 +144,7 @@ def _left_out_path_patterns(
         yield all_paths_usable, tuple(sorted(unreadable.values()))
 
 
-def _unreadable_maps(reported: ReportedConnections, maps: Mapping[str, MapReport]) -> dict[str, str]:
+def _unreadable_maps(reported: ReportedSan, maps: Mapping[str, MapReport]) -> dict[str, str]:
     """Return the WWIDs of the maps that a node's report of paths does not cover, by their marks (checksums)."""
     mapped = {wwid for wwid, map_ in maps.items() if map_.state != NO_MAP}
     return {mark(wwid): wwid for wwid in mapped.difference(reported.wwids or ())}
@@ -163,7 +163,7 @@ def _last_path_patterns(
             yield path_pattern, tuple(luns)
 
 
-def _may_know_unreadable_maps(reported: ReportedConnections) -> bool:
+def _may_know_unreadable_maps(reported: ReportedSan) -> bool:
     """Return whether a node may know the path states of its unreadable maps."""
     if reported.wwids is None:
         return True  # any path pattern in its report can belong to them

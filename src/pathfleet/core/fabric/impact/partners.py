@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.impact.answer import Doubt, Impact
 from pathfleet.core.fabric.impact.takeover import Rerouting
 from pathfleet.core.fabric.model import path_states
-from pathfleet.core.fabric.model.graph import Graph, Part, ReportedConnections, members, set_of, union
+from pathfleet.core.fabric.model.graph import Graph, Part, ReportedSan, members, set_of, union
 from pathfleet.core.fabric.model.naming import Names, part_name
 from pathfleet.core.fabric.model.parts import ConnectionSet
 from pathfleet.core.text.typed_names import in_order
@@ -33,7 +33,7 @@ class Unproven(Struct, frozen=True):
 class Partners:
     """What the ALUA states on all nodes prove about controllers."""
 
-    def __init__(self, graph: Graph, reported_connections: Iterable[ReportedConnections]) -> None:
+    def __init__(self, graph: Graph, reported_connections: Iterable[ReportedSan]) -> None:
         self._graph = graph
         self._reported_connections = reported_connections
 

@@ -20,7 +20,7 @@ from pathfleet.core.fabric.model.graph import (
     Gap,
     Graph,
     LunGroup,
-    ReportedConnections,
+    ReportedSan,
     Reusable,
     set_of,
     union,
@@ -55,7 +55,7 @@ class _Measurements(Struct, frozen=True):
 class _NodeShare(Struct, frozen=True):
     """The share of one node in the graph. `start` is the number of its first connection."""
 
-    reported: ReportedConnections
+    reported: ReportedSan
     start: int
     connections: tuple[Connection, ...]
     groups: tuple[LunGroup, ...]
@@ -75,7 +75,7 @@ class _Pieces(Reusable):
 
 
 def build(
-    reported_connections: Iterable[ReportedConnections], notes: Notes = NO_NOTES, *, previous: Graph | None = None
+    reported_connections: Iterable[ReportedSan], notes: Notes = NO_NOTES, *, previous: Graph | None = None
 ) -> Graph:
     """Return the graph of all published connections.
 
@@ -108,9 +108,7 @@ def _node_shares(cabling: Cabling, before: _Pieces) -> dict[str, _NodeShare]:
     return shares
 
 
-def _node_share(
-    reported: ReportedConnections, start: int, names: Mapping[str, str], old: _NodeShare | None
-) -> _NodeShare:
+def _node_share(reported: ReportedSan, start: int, names: Mapping[str, str], old: _NodeShare | None) -> _NodeShare:
     """Return the share of a node whose first connection has the number `start`. `names`: those of target ports."""
     groups = tuple(lun_groups(reported, start))
     disks = []
@@ -181,7 +179,7 @@ def _concatenate(lists: Iterable[Iterable[_Item]]) -> tuple[_Item, ...]:
     return tuple(chain.from_iterable(lists))
 
 
-def _measurements(reported: ReportedConnections, groups: Iterable[LunGroup], start: int) -> _Measurements:
+def _measurements(reported: ReportedSan, groups: Iterable[LunGroup], start: int) -> _Measurements:
     """Return what a node has measured, with its connections numbered from `start` as in the graph.
 
     A *verdict* says that a connection is slow, or that an error `counter` of one of its ports grows.

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.arrays import luns_at_ports, ports_of_path_patterns
 from pathfleet.core.fabric.model.connections import connected_initiators, node_connections
-from pathfleet.core.fabric.model.graph import ReportedConnections
+from pathfleet.core.fabric.model.graph import ReportedSan
 from pathfleet.core.fabric.model.membership import Membership, distinct_targets, membership
 from pathfleet.core.fabric.model.part_finding import parts_of, with_joined_controllers
 from pathfleet.core.fabric.model.parts import Connection, Part, is_bond
@@ -27,12 +27,12 @@ _Port = TypeVar("_Port", Initiator, Detour)
 class Cabling(Struct, frozen=True):
     """The `ports` and `parts` that follow from the reported connections, sorted by node, and the notes."""
 
-    reported_connections: Sequence[ReportedConnections] = ()
+    reported_connections: Sequence[ReportedSan] = ()
     stored_notes: Notes = NO_NOTES
     ports: Membership = Membership({}, {}, {}, {}, {}, NO_NOTES)
     parts: Mapping[str, Part] = {}
 
-    def updated(self, reported_connections: Sequence[ReportedConnections], notes: Notes) -> Cabling:
+    def updated(self, reported_connections: Sequence[ReportedSan], notes: Notes) -> Cabling:
         """Return the cabling for other reports and notes. Its `parts` are the same object if they are equal."""
         has_same_ports = notes == self.stored_notes and self._is_unchanged(reported_connections, _port_inputs)
         has_same_ports_and_luns = has_same_ports and self._is_unchanged(reported_connections, _lun_inputs)
@@ -45,7 +45,7 @@ class Cabling(Struct, frozen=True):
         return Cabling(reported_connections, notes, ports, self.parts if parts == self.parts else parts)
 
     def _is_unchanged(
-        self, reported_connections: Sequence[ReportedConnections], inputs: Callable[[ReportedConnections], object]
+        self, reported_connections: Sequence[ReportedSan], inputs: Callable[[ReportedSan], object]
     ) -> bool:
         """Return whether each of these reports has the same `inputs` as the one that it replaces."""
         if len(reported_connections) != len(self.reported_connections):
@@ -53,7 +53,7 @@ class Cabling(Struct, frozen=True):
         pairs = zip(self.reported_connections, reported_connections, strict=True)
         return all(old is new or inputs(old) == inputs(new) for old, new in pairs)
 
-    def _has_same_precedence(self, reported_connections: Sequence[ReportedConnections]) -> bool:
+    def _has_same_precedence(self, reported_connections: Sequence[ReportedSan]) -> bool:
         """Return whether the descriptions of target ports come in the same order as before.
 
         Where nodes disagree on a port, the first description counts. A node that stops reporting moves to the end.
@@ -62,7 +62,7 @@ class Cabling(Struct, frozen=True):
         return distinct_targets(_reports_by_precedence(reported_connections)) == before
 
 
-def _port_inputs(reported: ReportedConnections) -> object:
+def _port_inputs(reported: ReportedSan) -> object:
     """Return a value that changes with the ports of a node and their connections, but not with their states."""
     report = reported.report
     initiators = [_without_states(port) for port in report.initiators]
@@ -88,7 +88,7 @@ def _without_single_link(port: _Port) -> _Port:
     return replace(port, physical=(replace(interface, link=None),))
 
 
-def _lun_inputs(reported: ReportedConnections) -> object:
+def _lun_inputs(reported: ReportedSan) -> object:
     """Return a value that changes with the target ports of a node's LUNs, but not with the states of their paths."""
     luns_by_port = defaultdict[str, set[str]](set)
     for port, luns in luns_at_ports(reported.report, reported.wwids or ()):
@@ -96,13 +96,13 @@ def _lun_inputs(reported: ReportedConnections) -> object:
     return luns_by_port, ports_of_path_patterns([reported.report])
 
 
-def _reports_by_precedence(reported_connections: Sequence[ReportedConnections]) -> dict[str, FabricReport]:
+def _reports_by_precedence(reported_connections: Sequence[ReportedSan]) -> dict[str, FabricReport]:
     """Return the reports by node. Current ones come first, so they count where nodes disagree."""
     current_first = sorted(reported_connections, key=lambda reported: not reported.current)
     return {reported.node: reported.report for reported in current_first}
 
 
-def _find_membership(reported_connections: Sequence[ReportedConnections], notes: Notes) -> Membership:
+def _find_membership(reported_connections: Sequence[ReportedSan], notes: Notes) -> Membership:
     """Return the fabric and the array of each port."""
     reports = _reports_by_precedence(reported_connections)
     wwids = {reported.node: reported.wwids or () for reported in reported_connections}
@@ -110,9 +110,7 @@ def _find_membership(reported_connections: Sequence[ReportedConnections], notes:
     return replace(membership(reports, wwids, notes), reports={})
 
 
-def _find_parts(
-    reported_connections: Sequence[ReportedConnections], ports: Membership, notes: Notes
-) -> dict[str, Part]:
+def _find_parts(reported_connections: Sequence[ReportedSan], ports: Membership, notes: Notes) -> dict[str, Part]:
     """Return all parts by id, with the arrays and controllers that admins have joined."""
     names = target_names(ports)
     connections: list[Connection] = []

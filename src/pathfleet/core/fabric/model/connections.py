@@ -6,12 +6,12 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.model.graph import ReportedConnections
+from pathfleet.core.fabric.model.graph import ReportedSan
 from pathfleet.core.fabric.model.parts import Connection, OfNode
 from pathfleet.core.report.fabric import UP, Initiator, portal_of
 
 
-def node_connections(reported: ReportedConnections, target_names: Mapping[str, str]) -> Iterator[Connection]:
+def node_connections(reported: ReportedSan, target_names: Mapping[str, str]) -> Iterator[Connection]:
     """Yield the connections of a node. `target_names`: by address, the name that a target port has for all nodes."""
     report = reported.report
     for initiator, target, session in report.nexuses:
@@ -21,7 +21,7 @@ def node_connections(reported: ReportedConnections, target_names: Mapping[str, s
 
 
 def connected_initiators(
-    reported_connections: Iterable[ReportedConnections], in_fabrics: Container[str]
+    reported_connections: Iterable[ReportedSan], in_fabrics: Container[str]
 ) -> dict[OfNode, Initiator]:
     """Return the initiator ports that are in a fabric. `in_fabrics` names these as `NODE/PORT`."""
     initiators = {}

@@ -22,8 +22,8 @@ from pathfleet.core.report.fabric import DOWN, GONE, UNTOLD, UP, FabricReport, I
 from pathfleet.core.report.notes import NO_NOTES, Notes
 
 
-class ReportedConnections(Struct, frozen=True):
-    """The published connections of a node, and the WWIDs of its report.
+class ReportedSan(Struct, frozen=True):
+    """The SAN as one node reports it: its connections, and the WWIDs of its report.
 
     `wwids` is None if they do not belong to `report`. A node that is not `current` only shapes the graph.
     `lacks`: why `report` does not have all LUNs of the node. `left_out`: the logins that its boot left out.

@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.model.graph import Gap, LunGroup, ReportedConnections, set_of, union
+from pathfleet.core.fabric.model.graph import Gap, LunGroup, ReportedSan, set_of, union
 from pathfleet.core.fabric.model.parts import ConnectionSet, nexus_ports
 from pathfleet.core.fabric.model.untried import GONE_PATH, untried_paths
 from pathfleet.core.report.examination import mark, values_in
@@ -43,7 +43,7 @@ class _Findings(NamedTuple):
     empty_by_mark: Mapping[str, ConnectionSet]
 
 
-def lun_groups(reported: ReportedConnections, start: int) -> Iterator[LunGroup]:
+def lun_groups(reported: ReportedSan, start: int) -> Iterator[LunGroup]:
     """Yield the LUNs of a node in groups whose paths have the same states."""
     report = reported.report
     wwids = reported.wwids or ()
@@ -64,7 +64,7 @@ def lun_groups(reported: ReportedConnections, start: int) -> Iterator[LunGroup]:
             yield group
 
 
-def with_empty_paths(group: LunGroup, reported: ReportedConnections, start: int) -> Iterator[LunGroup]:
+def with_empty_paths(group: LunGroup, reported: ReportedSan, start: int) -> Iterator[LunGroup]:
     """Split a group by the paths of size 0 that its node has found."""
     if not (reported.empty and group.luns):
         yield group
@@ -131,7 +131,7 @@ def _split_by_findings(group: LunGroup, findings: _Findings, start: int) -> Iter
         yield replace(states, luns=tuple(luns))
 
 
-def gaps(reported: ReportedConnections, start: int) -> Iterator[Gap]:
+def gaps(reported: ReportedSan, start: int) -> Iterator[Gap]:
     """Yield the storage of a node that is in none of its groups."""
     node = reported.node
     report = reported.report

@@ -12,7 +12,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.model.graph import ConnectionOutage, ReportedConnections, set_of
+from pathfleet.core.fabric.model.graph import ConnectionOutage, ReportedSan, set_of
 from pathfleet.core.fabric.model.parts import ConnectionSet
 from pathfleet.core.report.fabric import FabricReport
 
@@ -21,7 +21,7 @@ _MOST_EDITED_NODES: Final = 16
 _ORDER: Final = attrgetter("start", "node")
 
 
-def node_outages(reported: ReportedConnections, first_connection: int) -> Iterator[ConnectionOutage]:
+def node_outages(reported: ReportedSan, first_connection: int) -> Iterator[ConnectionOutage]:
     """Yield the outages that a node reports, with its connections renumbered for the cluster.
 
     A report numbers its connections from 0. In the cluster, their numbers begin at `first_connection`.
@@ -46,7 +46,7 @@ def _at_same_initiators(report: FabricReport, numbers: Iterable[int]) -> Connect
     return set_of(number for number, initiator in enumerate(initiators) if initiator in affected)
 
 
-def watched_spans(reported_connections: Iterable[ReportedConnections]) -> dict[str, tuple[float, float]]:
+def watched_spans(reported_connections: Iterable[ReportedSan]) -> dict[str, tuple[float, float]]:
     """Return by node the start and the end of the time in which it missed no outage."""
     spans: dict[str, tuple[float, float]] = {}
     for reported in reported_connections:

@@ -1,6 +1,6 @@
 """Turn the columns of the matrix into what the SAN needs of each node: connections, users, and why it is silent.
 
-A column has all that a node has published. `ReportedConnections` takes its connections, with their LUNs.
+A column has all that a node has published. `ReportedSan` takes its connections, with their LUNs.
 The `doubt` of a column says why the state of its LUNs is unknown, for example because its report is stale.
 It `is_unheard` if the store is at fault for that, and `is_misjudged` if our own clock is.
 """
@@ -18,7 +18,7 @@ from pathfleet.core.fabric.causes.clocks import offset_after
 from pathfleet.core.fabric.causes.troubles import NodeTrouble, StoreTrouble
 from pathfleet.core.fabric.impact.reboot import LossSinceBoot, RebootingNode
 from pathfleet.core.fabric.model import ids, path_states
-from pathfleet.core.fabric.model.graph import Graph, Part, ReportedConnections
+from pathfleet.core.fabric.model.graph import Graph, Part, ReportedSan
 from pathfleet.core.fabric.model.host import Host, silence, without_agent
 from pathfleet.core.fabric.model.naming import UNPLACED
 from pathfleet.core.fabric.model.untried import with_luns
@@ -39,7 +39,7 @@ class _Node(Struct, frozen=True, eq=False):
     """All that follows from one column. It stays the same object until the column changes or becomes stale."""
 
     column: Column
-    reported: ReportedConnections | None
+    reported: ReportedSan | None
     #: Whether its connections are known now.
     is_known: bool
     clock_offset: int
@@ -176,9 +176,7 @@ def _clock_offset(before: _Node, column: Column, now: float) -> int:
     return offset_after(before.clock_offset, report.time, now)
 
 
-def _reported_connections(
-    column: Column, before: ReportedConnections | None, *, is_current: bool
-) -> ReportedConnections | None:
+def _reported_connections(column: Column, before: ReportedSan | None, *, is_current: bool) -> ReportedSan | None:
     """Return the published connections of a node, None if it has none. If they have not changed, it is `before`."""
     report = column.published.fabric
     if report is None:
@@ -191,7 +189,7 @@ def _reported_connections(
     return before if before == reported else reported
 
 
-def _with_findings(reported: ReportedConnections, examination: Examination) -> ReportedConnections:
+def _with_findings(reported: ReportedSan, examination: Examination) -> ReportedSan:
     """Add what a node found by examining itself: missing logins, and paths that reject requests or have size 0."""
     has_known_luns = reported.wwids is not None  # missing logins can only be matched to known LUNs
     return replace(
@@ -202,7 +200,7 @@ def _with_findings(reported: ReportedConnections, examination: Examination) -> R
     )
 
 
-def _paired_with_luns(report: FabricReport, column: Column, before: ReportedConnections | None) -> ReportedConnections:
+def _paired_with_luns(report: FabricReport, column: Column, before: ReportedSan | None) -> ReportedSan:
     """Return the connections in `report` with the WWIDs that they belong to.
 
     Maps and connections are two values, written one after the other. Until they fit, the pair from `before` stands,
@@ -210,10 +208,10 @@ def _paired_with_luns(report: FabricReport, column: Column, before: ReportedConn
     """
     wwids = column.counted_by(report)  # None if the two do not fit
     if wwids is not None:  # empty without multipathd, when there are only ports and sessions
-        return ReportedConnections(column.node, report, wwids, lacks=_why_incomplete(column, report, wwids))
+        return ReportedSan(column.node, report, wwids, lacks=_why_incomplete(column, report, wwids))
     if before and before.wwids is not None:
-        return ReportedConnections(column.node, before.report, before.wwids, lacks=UNPLACED)
-    return ReportedConnections(column.node, report, wwids=None, lacks=UNPLACED)
+        return ReportedSan(column.node, before.report, before.wwids, lacks=UNPLACED)
+    return ReportedSan(column.node, report, wwids=None, lacks=UNPLACED)
 
 
 def _why_incomplete(column: Column, report: FabricReport, wwids: tuple[str, ...]) -> str | None:

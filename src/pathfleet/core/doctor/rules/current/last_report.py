@@ -12,7 +12,7 @@ from pathfleet.core.doctor.mutes import OF_CAUSES, is_of_luns
 from pathfleet.core.doctor.pool_deadlock import if_deadlocked
 from pathfleet.core.doctor.problems.examined import suspension_blocks_user
 from pathfleet.core.doctor.problems.outputs import LAST_REPORT_FAILED, listed
-from pathfleet.core.fabric.model.graph import ReportedConnections, set_of
+from pathfleet.core.fabric.model.graph import ReportedSan, set_of
 from pathfleet.core.fabric.model.host import SILENCE
 from pathfleet.core.maps.health import Flag, Health
 from pathfleet.core.maps.maps import Daemon
@@ -184,7 +184,7 @@ def _left_with_size_zero(column: Column) -> set[str]:
     from pathfleet.core.fabric.model import path_states  # noqa: PLC0415 - `status` loads rules only to print
     from pathfleet.core.fabric.model.lun_groups import lun_groups  # noqa: PLC0415
 
-    reported = ReportedConnections(column.node, report, column.counted_by(report), empty=examination.traits[EMPTY])
+    reported = ReportedSan(column.node, report, column.counted_by(report), empty=examination.traits[EMPTY])
     down = set_of(report.down)
     luns = set[str]()
     for group in lun_groups(reported, start=0):
