@@ -29,7 +29,7 @@ class Entry(Struct, frozen=True, omit_defaults=True):
     start: int
     end: int | None = None
     unlinked: bool = False
-    #: The agent did not see its start, or the host itself had closed the connections.
+    #: The agent did not see its start.
     found: bool = False
     by_host: bool = False
 
