@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -80,10 +80,10 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     health = guest_health(guest, view)
     moves = view.fabric.destinations([guest.node], only=[guest.name])
     running = run_state(guest.name, view.matrix.columns.get(guest.node))
-    problems = list(_problems(guest, running, luns, view, now))
+    examined = view.examined(now)
+    problems = list(_problems(guest, running, luns, view.problems(now), examined))
     advice = (problem for lun in luns for problem in lun.advice)
 
-    examined = view.examined(now)
     unwritable = [lun.label for lun in luns if _cannot_write(guest, lun, view, now)]
     if any(NodeUser(guest.node, GUEST, guest.name) in Harmed(problem, examined).pool_users for problem in problems):
         unwritable.append("its thin pool")
@@ -99,24 +99,22 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
         advice=_once(advice),
         destinations=moves[0] if moves else None,
         elsewhere=tuple(destinations.sentences(moves)),
-        unknown=tuple(_unknown(guest, running, is_heard=_is_heard(guest.node, view), is_partial=is_partial)),
+        unknown=tuple(_unknown(guest, running, is_heard=_is_heard(guest.node, examined), is_partial=is_partial)),
         io_failed=bool(harm) or running in _STUCK,
         run_state=running,
     )
 
 
-def _is_heard(node: str, view: View) -> bool:
+def _is_heard(node: str, examined: Examined) -> bool:
     """Return whether a node has a current report of its LUNs."""
-    column = view.matrix.columns.get(node)
+    column = examined.columns.get(node)
     return column is not None and not column.doubt
 
 
 def _problems(
-    guest: Located, running: RunState, luns: Iterable[LunStatus], view: View, now: float
+    guest: Located, running: RunState, luns: Iterable[LunStatus], all_problems: Sequence[Problem], examined: Examined
 ) -> Iterator[Problem]:
     """Yield the problems of a guest, some of them twice: that it is stuck, those of its LUNs, and its failed I/O."""
-    examined = view.examined(now)
-    all_problems = view.problems(now)
     for problem in all_problems:
         if problem.code == CODE_OF_STATE.get(running):
             yield _with_own_action(problem, guest, examined)
@@ -124,7 +122,7 @@ def _problems(
         # failed I/O on a LUN can be that of other guests
         yield from (problem for problem in lun.problems if problem.code != IO_FAILED)
     yield from (problem for problem in all_problems if _may_have_failed_in(problem, guest, examined))
-    if not _is_heard(guest.node, view):
+    if not _is_heard(guest.node, examined):
         for problem in all_problems:
             harmed_without_report = Harmed(problem, examined).silent.luns.get(guest.node, ())
             if not guest.luns.isdisjoint(harmed_without_report):
