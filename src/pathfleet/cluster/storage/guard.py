@@ -311,7 +311,8 @@ def _address_marks(use: MapUse, array_targets: set[str]) -> Iterator[Mark]:
 def _local_marks(node: str, uses: Mapping[str, MapUse]) -> Iterator[Mark]:
     """Yield the volume groups and devices that stand for the LUN on one node. `uses` has the replies of all."""
     own = uses.get(node)
-    # a node that can read the LUN reports its groups; for any other node, the groups of all nodes count
+    # A node that can read the LUN reports its groups, and may have a local one with a name that only others report.
+    # For any other node, the groups of all nodes count.
     for use in [own] if own and own.usable else uses.values():
         yield from ((GROUP, group) for group in use.groups)
     if own is None:  # unlike sdX and dm-N, the links of udev can be the same on all nodes

@@ -157,13 +157,14 @@ async def _remove(store: Store, nodes: Nodes, usage: Usage, tell: Tell, scope: S
 
 
 def _was_native_namespace(view: live.Live, retired: Retired, *, was_expected: bool) -> bool:
-    """Return whether a LUN was an NVMe namespace whose paths the kernel handled without multipathd."""
+    """Return whether a LUN counts as an NVMe namespace whose paths the kernel handled without multipathd."""
     columns = view.columns.values()
     if any(retired.wwid in column.nvme.had for column in columns):
         return True
     if retired.paths or any(retired.wwid in column.maps or retired.wwid in column.had for column in columns):
         return False
-    return is_namespace(retired.wwid) and was_expected  # only the baseline of an agent still had it
+    # the agents have forgotten the LUN and only confirm that they had it, so its WWID must decide
+    return is_namespace(retired.wwid) and was_expected
 
 
 def _remarks_on_managed_storages(view: live.Live, wwid: str) -> list[str]:
