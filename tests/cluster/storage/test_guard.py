@@ -19,6 +19,7 @@ from pathfleet.cluster.view import forgotten
 from pathfleet.core.report import users
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.report.users import User
+from pathfleet.core.storage import lun_file
 from pathfleet.core.storage.tasks import Holder, MapUse
 from pathfleet.core.text.plan import Dangerous
 from pathfleet.core.use.guests import last_known
@@ -337,6 +338,48 @@ async def test_the_disk_of_a_stopped_guest_is_resolved_on_its_node(tmp_path, sou
     async with cluster(san, tmp_path, f"scsi0: {source}") as store:
         (usage,) = await who_may_use(store, san, [target])
     assert bool(usage.configured) is counts
+
+
+DIRECTORY = "dir: vms\n\tpath /srv\n\tshared 1\n\n"
+
+
+async def saw_storage(store, source):
+    """Record that a node has reported the LUN below the storage `vms`."""
+    learned = {"vms": lun_file.StorageLuns(source, {WWID: lun_file.Sighting("a", 1)})}
+    await store.swap(lun_file.FILE, lun_file.encode(learned), None)
+
+
+@pytest.mark.parametrize(
+    ("storages", "source", "usable", "target", "counts"),
+    [
+        pytest.param(LVM, "vms", (0, 0), LUN, True, id="no node can read the LUN"),
+        pytest.param(LVM, "vms", (0, 2), LUN, False, id="one node reads the current group"),
+        pytest.param(DIRECTORY, "/srv", (2, 2), LUN, True, id="no reply shows an idle directory"),
+        pytest.param(LVM, "vms", (0, 0), replace(LUN, keeping="vms"), False, id="the group stays"),
+        pytest.param(LVM, "vms", (0, 0), replace(LUN, keeping="new"), True, id="another group replaces it"),
+        pytest.param(ONLY_LUNS, "vms", (0, 0), LUN, False, id="the storage was removed"),
+        pytest.param(LVM, "vms", (0, 0), Target(("3600b",)), False, id="another LUN"),
+        pytest.param(LVM, "vms", (0, 0), DATA, False, id="only a volume goes"),
+        pytest.param(LVM, "vms", (0, 0), replace(LUN, map_name="db"), False, id="only a name goes"),
+    ],
+)
+async def test_a_storage_counts_where_it_was_last_seen_unless_lvm_can_tell(storages, source, usable, target, counts):
+    san = San({"a": Host(usable=usable[0]), "b": Host(usable=usable[1])}, disk=None)
+    async with opened(san, storages=storages) as store:
+        await saw_storage(store, source)
+        (usage,) = await who_may_use(store, san, [target])
+    assert usage.last_storages == (("vms",) if counts else ())
+
+
+@pytest.mark.parametrize(("nodes", "affected"), [(None, ("VM 100 (erp) on b",)), (("a",), ())])
+async def test_a_guest_in_a_last_seen_storage_keeps_an_unreadable_lun(tmp_path, nodes, affected):
+    san = San({"a": Host(usable=0), "b": Host(usable=0)}, disk=None)
+    async with cluster(san, tmp_path, "scsi0: vms:vm-100-disk-0", LVM) as store:
+        await saw_storage(store, "vms")
+        (usage,) = await who_may_use(store, san, [Target((WWID,), nodes)])
+    plan = plan_for(usage, "the LUN")
+    assert plan.affected == affected
+    assert ["last seen below storage vms" in danger for danger in plan.dangers] == [True] * len(affected)
 
 
 @pytest.mark.parametrize(("node", "files"), [("a", 0), ("b", 1)])
