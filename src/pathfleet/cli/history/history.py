@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 
 import click
 from click.core import ParameterSource
+from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.api.client.ask import Asker
@@ -30,6 +31,7 @@ from pathfleet.core.text.words import count, listed
 from pathfleet.errors import BadValue, NotFound, PathfleetError
 from pathfleet.features.history.core.document import ACTION, Entry, History, Outage, Outages
 from pathfleet.features.history.core.words import duration
+from pathfleet.settings import Settings
 
 _COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")
 #: More guests than an incident has.
@@ -53,6 +55,36 @@ class Moment(click.ParamType[int]):
             return quantities.past_moment(str(value), int(time.time()), not_before=since or 0)
         except BadValue as error:
             self.fail(f"{error.value[:80]!r}: write {error.allowed}", param, ctx)
+
+
+class _Selection(Struct, frozen=True, kw_only=True):
+    """The options that choose a part of the history."""
+
+    since: int
+    until: int | None
+    limit: int
+    lun: str | None
+    node: str | None
+    cause: str | None
+    guest: str | None
+
+    @property
+    def is_narrow(self) -> bool:
+        """Whether it has only a part of the cluster."""
+        return bool(self.lun or self.node or self.cause or self.guest)
+
+    def query(self, settings: Settings) -> dict[str, str]:
+        """Return the parameters of a request to the agent."""
+        parameters = {
+            "since": self.since,
+            "limit": self.limit,
+            "lun": self.lun,
+            "node": self.node,
+            "cause": self.cause and component_id(settings, self.cause),
+            "until": self.until,
+            "guest": self.guest,
+        }
+        return {name: str(value) for name, value in parameters.items() if value is not None}
 
 
 def _start(text: str, now: int) -> int:
@@ -127,57 +159,81 @@ def history(
     """
     if each and incidents:
         raise click.UsageError("--each and --incidents exclude each other")
-    is_short = output == "table" and not (outages or details or changes or each)
-    with_actions = outages
-    outages = outages or details or guest is not None
-    if outages and (changes or each or incidents or output == "csv"):
+    wants_incidents = outages or details or guest is not None
+    wants_changes = changes or each or incidents or output == "csv"
+    if wants_incidents and wants_changes:
         raise click.UsageError("--outages, --details and --guest exclude --changes, --each, --incidents and CSV")
-    outages = outages or is_short
-    _check_range(since, until)
-    client = Client(this_node.settings(ctx).api_socket_file)
-    asked = {
-        "since": str(since),
-        "limit": str(limit),
-        "lun": lun,
-        "node": node,
-        "cause": cause and component_id(this_node.settings(ctx), cause),
-        "until": None if until is None else str(until),
-        "guest": guest,
-        "named": str(_NAMED) if outages else None,
-    }
-    query = {name: value for name, value in asked.items() if value is not None}
-    is_folded = output == "table" and not each
-    has_limit = ctx.get_parameter_source("limit") is not ParameterSource.DEFAULT
-    if outages:
-        past = client.get((*_PATH, "outages"), Outages, query)
-        found = History(entries=(), since=since, trouble=past.trouble, unknown=past.unknown, unseen=past.unseen)
-    else:
-        form = {"each": "1"} if each else {"incidents": "1"} if incidents or is_folded else {}
-        is_whole = output == "csv" and not has_limit
-        found = (
-            _whole_range(client, query | form, since, until) if is_whole else client.get(_PATH, History, query | form)
-        )
-        found, past = _with_faults(client, query, found) if is_folded else (found, Outages(since, since))
-    if cause and (is_folded or outages) and (of_id := _incidents_instead(ctx, cause, found, past)):
-        render.show(of_id, output, lambda: incident_rows.print_details(of_id))
-        return
-    if found.unknown:
-        raise NotFound("; ".join(filter(None, (*found.unknown.values(), found.trouble))))
-    if output == "csv":
-        _print_csv(found, with_seconds=incidents, may_be_cut=has_limit and found.since > since)
-    elif is_short:
-        _print_short(past, is_narrow=bool(lun or node or cause or guest))
-    elif outages:
-        lines = _incident_lines(past, details=details, with_actions=with_actions)
-        render.show(past, output, lambda: incident_rows.print_lines(lines))
-    else:
-        render.show(found, output, lambda: _print(found, since, past))
-    render.warn(*filter(None, (found.trouble, *found.unseen)))
-
-
-def _check_range(since: int, until: int | None) -> None:
     if until is not None and until < since:
         raise click.UsageError("--until is before --since, whose default is 1d")
+
+    selection = _Selection(since=since, until=until, limit=limit, lun=lun, node=node, cause=cause, guest=guest)
+    is_default_page = output == "table" and not (changes or each)
+    if wants_incidents or is_default_page:
+        _show_incidents(ctx, selection, output, details=details, with_actions=outages)
+    else:
+        _show_changes(ctx, selection, output, each=each, by_incident=incidents)
+
+
+def _show_incidents(
+    ctx: click.Context, selection: _Selection, output: str, *, details: bool, with_actions: bool
+) -> None:
+    """Print the incidents. Without `details` and `with_actions`, each has two lines. Raises NotFound."""
+    settings = this_node.settings(ctx)
+    query = selection.query(settings) | {"named": str(_NAMED)}
+    past = Client(settings.api_socket_file).get((*_PATH, "outages"), Outages, query)
+    if _show_cause_as_id(ctx, selection.cause, output, past, is_empty=not past.outages):
+        return
+    _reject_unknown_names(past)
+    if output == "table" and not (details or with_actions):
+        _print_short(past, is_narrow=selection.is_narrow)
+    else:
+        lines = _incident_lines(past, details=details, with_actions=with_actions)
+        render.show(past, output, lambda: incident_rows.print_lines(lines))
+    _warn_if_incomplete(past)
+
+
+def _show_changes(ctx: click.Context, selection: _Selection, output: str, *, each: bool, by_incident: bool) -> None:
+    """Print the changes. Unless it lists `each`, a table folds them and adds the faults. Raises NotFound."""
+    settings = this_node.settings(ctx)
+    client = Client(settings.api_socket_file)
+    query = selection.query(settings)
+    is_folded_table = output == "table" and not each
+    folding = {}
+    if each:
+        folding["each"] = "1"
+    elif by_incident or is_folded_table:
+        folding["incidents"] = "1"
+
+    has_limit = _is_given(ctx, "limit")
+    if output == "csv" and not has_limit:
+        changes = _whole_range(client, query | folding, selection.since, selection.until)
+    else:
+        changes = client.get(_PATH, History, query | folding)
+    past = Outages(selection.since, selection.since)
+    if is_folded_table:
+        changes, past = _with_faults(client, query, changes)
+        is_empty = not (past.outages or changes.losses) and all(entry.kind == "gap" for entry in changes.entries)
+        if _show_cause_as_id(ctx, selection.cause, output, changes, is_empty=is_empty):
+            return
+    _reject_unknown_names(changes)
+    if output == "csv":
+        _print_csv(changes, with_seconds=by_incident, may_be_cut=has_limit and changes.since > selection.since)
+    else:
+        render.show(changes, output, lambda: _print(changes, selection.since, past))
+    _warn_if_incomplete(changes)
+
+
+def _is_given(ctx: click.Context, option: str) -> bool:
+    return ctx.get_parameter_source(option) is not ParameterSource.DEFAULT
+
+
+def _reject_unknown_names(answer: History | Outages) -> None:
+    if answer.unknown:
+        raise NotFound("; ".join(filter(None, (*answer.unknown.values(), answer.trouble))))
+
+
+def _warn_if_incomplete(answer: History | Outages) -> None:
+    render.warn(*filter(None, (answer.trouble, *answer.unseen)))
 
 
 def _whole_range(client: Client, query: dict[str, str], since: int, until: int | None) -> History:
@@ -211,15 +267,22 @@ def _with_faults(client: Client, query: dict[str, str], found: History) -> tuple
         return replace(found, unseen=(*found.unseen, missing)), Outages(found.since, found.since)
 
 
-def _incidents_instead(ctx: click.Context, cause: str, found: History, past: Outages) -> Outages | None:
-    """Return the incidents of any time that `--cause` means as an id, if it has found nothing as a name."""
-    limits = ("since", "until", "lun", "node", "guest")
-    is_limited = any(ctx.get_parameter_source(name) is not ParameterSource.DEFAULT for name in limits)
-    has_changes = any(entry.kind != "gap" for entry in found.entries)
-    is_empty = ctx.params["output"] == "table" and not (past.outages or has_changes or found.losses)
-    if "cause" in found.unknown or (is_empty and not is_limited):
-        return incident_rows.find(Asker(this_node.settings(ctx)), cause)
-    return None
+def _show_cause_as_id(
+    ctx: click.Context, cause: str | None, output: str, answer: History | Outages, *, is_empty: bool
+) -> bool:
+    """If `--cause` has found nothing as a name, print the incidents of any time with that id. Return whether any."""
+    if not cause:
+        return False
+    # with another filter, an empty table can be the right answer
+    is_limited = any(_is_given(ctx, option) for option in ("since", "until", "lun", "node", "guest"))
+    has_found_nothing = is_empty and output == "table" and not is_limited
+    if "cause" not in answer.unknown and not has_found_nothing:
+        return False
+    incidents = incident_rows.find(Asker(this_node.settings(ctx)), cause)
+    if incidents is None:
+        return False
+    render.show(incidents, output, lambda: incident_rows.print_details(incidents))
+    return True
 
 
 def _print_short(past: Outages, *, is_narrow: bool) -> None:
