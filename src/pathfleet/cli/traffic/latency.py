@@ -25,7 +25,7 @@ def print_latency(current: Settings, ports: Sequence[MatchPort]) -> None:
             text = _latency_text(client, port)
         except PathfleetError as error:
             text = f"unknown: {error}"
-        print_fact("latency", f"{port.address}: {text}" if ports[1:] else text)
+        print_fact("latency", f"{port.address}: {text}" if len(ports) > 1 else text)
 
 
 def _latency_text(client: Client, port: MatchPort) -> str:

@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, partial
-from typing import TypeVar
+from typing import Literal, TypeVar
 
 import click
 from msgspec.structs import replace
@@ -35,6 +35,8 @@ _DEADLINE_SECONDS = 150
 _SILENT_SHOWN = 5
 
 _Document = TypeVar("_Document", ClusterIo, ClusterLoad)
+#: What the rows of the table are.
+_Listing = Literal["ports", "guests", "luns", "paths", "stalls"]
 
 
 @click.command()
@@ -72,36 +74,53 @@ def top(
     Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy, or a guest, LUN or storage is slow, or its
     I/O failed --at that time; 3 the I/O of a node is unknown, or pathfleet cannot tell.
     """
-    if paths and stalls:
-        raise click.UsageError("use either --paths or --stalls")
-    if guests + luns + (paths or stalls) > 1:
-        raise click.UsageError("use only one of --guests, --luns, --paths and --stalls")
-    if (guests or luns) and components[1:]:
+    listing = _chosen_listing(guests=guests, luns=luns, paths=paths, stalls=stalls)
+    lists_load = listing in ("guests", "luns")
+    if lists_load and len(components) > 1:
         raise click.UsageError("--guests and --luns take one NAME")
     client = Client(this_node.settings(ctx).api_socket_file, deadline_seconds=_DEADLINE_SECONDS)
     if at is not None:
-        if len(components) != 1 or guests or luns or paths or stalls:
+        if len(components) != 1 or listing != "ports":
             raise click.UsageError("--at takes one NAME, and excludes --guests, --luns, --paths and --stalls")
         ctx.exit(past.show(client, components[0], _moment(at), output))
     names = tuple(component_id(this_node.settings(ctx), name) for name in components)
     follows = output == "table" and sys.stdout.isatty() and not (once or stalls)
-    read_load = partial(_read_load, client, names)
-    if guests or luns:
+    if lists_load:
+        read_load = partial(_read_load, client, names)
         table = tables.guest_table if guests else tables.lun_table
         ctx.exit(_load_code(_show(read_load(), read_load, table, output, follows=follows)))
+    ctx.exit(_show_io(client, names, listing, output, follows=follows))
 
-    filters = {"paths": 0} if stalls and output == "table" else {}
-    read_io = partial(_read_io, client, names, filters, with_luns=paths or stalls)
+
+def _chosen_listing(*, guests: bool, luns: bool, paths: bool, stalls: bool) -> _Listing:
+    """Return the table that the options choose. Raises UsageError if they choose several."""
+    if paths and stalls:
+        raise click.UsageError("use either --paths or --stalls")
+    options: dict[_Listing, bool] = {"guests": guests, "luns": luns, "paths": paths, "stalls": stalls}
+    chosen = [listing for listing, is_given in options.items() if is_given]
+    if len(chosen) > 1:
+        raise click.UsageError("use only one of --guests, --luns, --paths and --stalls")
+    return chosen[0] if chosen else "ports"
+
+
+def _show_io(client: Client, names: Sequence[str], listing: _Listing, output: str, *, follows: bool) -> int:
+    """Print ports, paths or stalls, and return the exit code. A guest, LUN or storage has a page in place of ports."""
+    filters = {"paths": 0} if listing == "stalls" and output == "table" else {}  # that table shows no path
+    read_io = partial(_read_io, client, names, filters, with_luns=listing != "ports")
     try:
         io = read_io()
     except NotFound as no_component:
+        read_load = partial(_read_load, client, names)
         load = _of_other_name(read_load, names, no_component)
-        if not (paths or stalls):
-            ctx.exit(_load_code(_show(load, read_load, tables.page_of_subject, output, follows=follows)))
+        if listing == "ports":
+            return _load_code(_show(load, read_load, tables.page_of_subject, output, follows=follows))
         read_io = partial(_read_io_of_luns, client, load)
         io = read_io()
-    _show(io, read_io, _stalls if stalls else _paths if paths else _ports, output, follows=follows)
-    ctx.exit(1 if any(port.pace in _BAD for port in io.ports) else 3 if io.silent else 0)
+    table = {"ports": _ports, "paths": _paths, "stalls": _stalls}[listing]
+    _show(io, read_io, table, output, follows=follows)
+    if any(port.pace in _BAD for port in io.ports):
+        return 1
+    return 3 if io.silent else 0
 
 
 def _moment(text: str) -> int:
@@ -177,7 +196,7 @@ def _show(
 def _follow(page: list[Line], next_page: Callable[[], list[Line]]) -> None:
     while True:
         room = max(shutil.get_terminal_size().lines - 2, 2)
-        more = f"; --once prints {len(page) - room} more lines" if page[room:] else ""
+        more = f"; --once prints {len(page) - room} more lines" if len(page) > room else ""
         click.clear()
         render.print_lines([[(f"{time.strftime('%H:%M:%S')}  press Ctrl-C to exit{more}", "dim")], *page[:room]])
         time.sleep(INTERVAL / 2)
@@ -226,11 +245,9 @@ def _paths(found: ClusterIo) -> list[Line]:
     paths = ((lun, path) for lun in found.luns for path in lun.paths)
     for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
         device = devices.get(f"host-port:{lun.node}/{path.initiator}")
-        ports = (
-            path.initiator_name or cell_of_port(path.initiator or "", device=device),
-            path.target_name or cell_of_port(path.target or ""),
-        )
-        names = ((name or "-", "") for name in (lun.node, _name(lun), path.device, *ports))
+        initiator = path.initiator_name or cell_of_port(path.initiator or "", device=device)
+        target = path.target_name or cell_of_port(path.target or "")
+        names = ((name or "-", "") for name in (lun.node, _name(lun), path.device, initiator, target))
         rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
     return render.table(
         ("NODE", "LUN", "PATH", "INITIATOR", "TARGET", *_RATES, _pace_head()), rows, render.terminal_width()
