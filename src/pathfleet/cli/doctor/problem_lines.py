@@ -6,6 +6,7 @@ import re
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
@@ -49,32 +50,55 @@ def problem_lines(
     sections = _sections(_with_flapping_joined(found) if folds and not details else found)
     rows = {name: folded(problems) if folds else problems for name, problems in sections.items()}
     shown = {name: _some(problems) if rest else problems for name, problems in rows.items()}
-    by_id = {impact.problem: impact for impact in impacts}
-    # the row of several silent nodes has the id of the first, but no short id
-    stated = {row.id for problems in shown.values() for row in problems if row.id in by_id and row.short_id}
-    unstated = [problem for problems in sections.values() for problem in problems if problem.id not in stated]
+    stated = _stated_impacts(chain.from_iterable(shown.values()), impacts)
+    unstated = [problem for problem in chain.from_iterable(sections.values()) if problem.id not in stated]
     short_ids = {problem.id: problem.short_id for problem in found}
-    if not details:  # the row of acknowledged failed I/O has the same
-        harm = [line for line in harm if (line.severity, line.kind) != ("info", IO_FAILED)]
     said: dict[str, str] = {}
+
+    def lines_of_row(problem: Problem, section: str) -> Iterator[Line]:
+        impact: Iterable[tuple[str, str]] = ()
+        if problem.id in stated and section != "advice":
+            # with details, each row repeats all of its impact
+            impact = _impact_texts(stated[problem.id], short_ids, {} if details else said, details=details)
+        yield from _row(problem, impact, width)
+        if details:
+            yield from _details(problem, width)
+
     for name, problems in sections.items():
-        totals = [line for line in harm if line.severity == name]
-        if totals and name != "info" and not any(map(_needs_impact, unstated)):
-            totals = []
-        heads = [_harm_text(line, details=details) for line in totals]
-        heads += [count(len(problems), _NOUNS.get(name, "problem"))] if problems else []
-        for text in heads:
-            yield from labeled(name, STYLES.get(name, "cyan"), text, width, style="bold")
+        totals = _totals(name, harm, unstated, details=details)
+        yield from _heading(name, totals, len(problems), width, details=details)
         for problem in shown[name]:
-            impact = (
-                _impact_texts(by_id[problem.id], short_ids, {} if details else said, details=details)
-                if problem.id in stated and name in SEVERITIES
-                else ()
-            )
-            yield from _row(problem, impact, width)
-            yield from _details(problem, width) if details else ()
+            yield from lines_of_row(problem, name)
         if more := len(rows[name]) - len(shown[name]):
             yield [(f"  and {more} more; to show them: `{rest}`", "dim")]
+
+
+def _stated_impacts(rows: Iterable[Problem], impacts: Iterable[ProblemImpact]) -> dict[str, ProblemImpact]:
+    """Return by the id of a problem the impact that its row states."""
+    # the row of several silent nodes has the id of the first, but no short id
+    with_own_row = {row.id for row in rows if row.short_id}
+    return {impact.problem: impact for impact in impacts if impact.problem in with_own_row}
+
+
+def _totals(section: str, harm: Iterable[Harm], unstated: Iterable[Problem], *, details: bool) -> list[Harm]:
+    """Return the total harm for the heading of a section. No row states the impact of the `unstated` problems."""
+    totals = [total for total in harm if total.severity == section]
+    if section == "info":
+        # the row of acknowledged failed I/O has the same
+        return [total for total in totals if details or total.kind != IO_FAILED]
+    if totals and any(map(_needs_impact, unstated)):
+        return totals
+    return []  # the rows state all of it
+
+
+def _heading(
+    section: str, totals: Iterable[Harm], problem_count: int, width: int | None, *, details: bool
+) -> Iterator[Line]:
+    texts = [_harm_text(total, details=details) for total in totals]
+    if problem_count:
+        texts.append(count(problem_count, _NOUNS.get(section, "problem")))
+    for text in texts:
+        yield from labeled(section, STYLES.get(section, "cyan"), text, width, style="bold")
 
 
 def advice_that_matters(advice: Sequence[Problem], problems: Iterable[Problem], width: int | None) -> Iterator[Line]:
@@ -107,7 +131,12 @@ def _needs_impact(problem: Problem) -> bool:
 def _sections(problems: Iterable[Problem]) -> dict[str, list[Problem]]:
     sections: dict[str, list[Problem]] = {name: [] for name in (*SEVERITIES, "advice")}
     for problem in sorted(problems, key=lambda problem: problem.mute is not None):
-        sections["advice" if problem.advice else "info" if problem.mute else problem.severity].append(problem)
+        if problem.advice:
+            sections["advice"].append(problem)
+        elif problem.mute:
+            sections["info"].append(problem)
+        else:
+            sections[problem.severity].append(problem)
     return sections
 
 
@@ -159,7 +188,7 @@ def _impact_texts(
 def unexamined_lines(found: Sequence[Unchecked], width: int | None, *, details: bool = False) -> Iterator[Line]:
     """Yield what is not examined. Without `details`, it takes at most two lines."""
     texts = [f"{each.what} on {listed(each.nodes)}: {each.why}" for each in found]
-    if found[_UNEXAMINED_SHOWN:] and not details:
+    if len(found) > _UNEXAMINED_SHOWN and not details:
         nodes = listed(dict.fromkeys(node for each in found for node in each.nodes))
         texts = [f"{listed(dict.fromkeys(each.what for each in found))} on {nodes}"]
     for text in texts:
@@ -282,7 +311,7 @@ def _title(problem: Problem, width: int | None) -> Iterator[Line]:
     start = _start(problem)
     is_quiet = problem.mute or problem.advice
     lines = render.wrapped(_text(problem), width, len(start))
-    if lines[1:] and (age := re.search(r" \d+$", lines[-2])) and problem.since:  # keep a number with its unit
+    if len(lines) > 1 and (age := re.search(r" \d+$", lines[-2])) and problem.since:  # keep a number with its unit
         lines[-2:] = lines[-2][: age.start()], *render.wrapped(f"{age[0].strip()} {lines[-1]}", width, len(start))
     id_style, style = ("cyan", "") if is_quiet else (STYLES[problem.severity], "bold")
     for place, text in enumerate(lines):
@@ -294,10 +323,13 @@ def _details(problem: Problem, width: int | None) -> Iterator[Line]:
         ("meaning", problem.meaning),
         ("evidence", "" if problem.detail == problem.meaning else problem.detail),
         *(("log", event_text(event)) for event in problem.events),
-        ("since", render.moment(problem.since) if problem.since else ""),
-        ("note", problem.note),
-        *([("muted", mute_text(problem.mute))] if problem.mute else []),
-        ("remedy", problem.remedy),
     ]
+    if problem.since:
+        texts.append(("since", render.moment(problem.since)))
+    texts.append(("note", problem.note))
+    if problem.mute:
+        texts.append(("muted", mute_text(problem.mute)))
+    texts.append(("remedy", problem.remedy))
     for label, text in texts:
-        yield from labeled(label, "dim", text, width, indent=len(_start(problem))) if text else ()
+        if text:
+            yield from labeled(label, "dim", text, width, indent=len(_start(problem)))

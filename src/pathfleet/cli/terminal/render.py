@@ -153,15 +153,22 @@ def table(heads: Sequence[str], rows: Iterable[Line], width: int | None) -> list
     lines = columns(cells, right)
     if width is None or sum(width_of(text) for text, _ in lines[0]) <= width:
         return lines
+    return _narrowed(heads, cells, right, width)
+
+
+def _narrowed(heads: Sequence[str], cells: Sequence[Line], right: Collection[int], width: int) -> list[Line]:
+    """Return the lines of a table that is too wide. The first row of `cells` has the heads."""
     widths = _widths([[text for text, _ in column] for column in zip(*cells, strict=True)], width)
+    head_row, *rows = cells
     moved = [place for place in range(len(heads)) if place not in widths]
     # what all rows have in common stands once, at the end
-    common = [place for place in moved if cells[2:] and len({row[place] for row in cells[1:]}) == 1]
-    lines = [*_row(cells[0], widths, right)]
-    for row in cells[1:]:
+    common = [place for place in moved if len(rows) > 1 and len({row[place] for row in rows}) == 1]
+    below_each_row = [place for place in moved if place not in common]
+    lines = [*_row(head_row, widths, right)]
+    for row in rows:
         lines += _row(row, widths, right)
-        lines += _below(" " * _INDENT, ((heads[place], row[place]) for place in moved if place not in common), width)
-    return [*lines, *_below("all rows: ", ((heads[place], cells[1][place]) for place in common), width)]
+        lines += _below(" " * _INDENT, ((heads[place], row[place]) for place in below_each_row), width)
+    return [*lines, *_below("all rows: ", ((heads[place], rows[0][place]) for place in common), width)]
 
 
 def _widths(texts: Sequence[Sequence[str]], room: int) -> dict[int, int]:

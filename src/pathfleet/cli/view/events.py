@@ -157,16 +157,25 @@ def _of_lun(before: LunHead | None, after: LunHead | None) -> Iterator[str]:
     if before is None or after is None:
         yield "new LUN" if after else "the LUN is gone"
         return
-    for word, old, new in (
-        ("alias", before.alias or "-", after.alias or "-"),
-        ("name", before.name or "-", after.name or "-"),
-        ("size", render.size(before.size), render.size(after.size)),
-        ("transport", before.transport or "?", after.transport or "?"),
-        ("storages", ", ".join(before.storages) or "-", ", ".join(after.storages) or "-"),
-    ):
-        if old != new:
-            yield f"{word} {old} -> {new}"
+    old_facts = _lun_facts(before)
+    for word, new in _lun_facts(after).items():
+        if old_facts[word] != new:
+            yield f"{word} {old_facts[word]} -> {new}"
     yield from _news(before.warnings, after.warnings)
+
+
+def _lun_facts(lun: LunHead) -> dict[str, str]:
+    return {
+        "alias": lun.alias or "-",
+        "name": lun.name or "-",
+        "size": render.size(lun.size),
+        "transport": lun.transport or "?",
+        "storages": ", ".join(lun.storages) or "-",
+    }
+
+
+def _versions(node: NodeHead) -> dict[str, str]:
+    return {"multipath-tools": node.versions.multipath_tools or "?", "pathfleet": node.versions.pathfleet or "?"}
 
 
 def _of_node(before: NodeHead | None, after: NodeHead | None) -> Iterator[str]:
@@ -174,15 +183,16 @@ def _of_node(before: NodeHead | None, after: NodeHead | None) -> Iterator[str]:
     if before is None or after is None:
         yield f"{ONLINE[after.online]}, multipathd {after.daemon}" if after else "the node is gone"
         return
-    for word, old, new in (
-        ("", ONLINE[before.online], ONLINE[after.online]),
-        ("multipathd ", before.daemon, after.daemon),
-        ("", None, after.reason if after.reason != before.reason else None),
-        ("multipath-tools ", before.versions.multipath_tools or "?", after.versions.multipath_tools or "?"),
-        ("pathfleet ", before.versions.pathfleet or "?", after.versions.pathfleet or "?"),
-    ):
-        if old != new:
-            yield f"{word}{old} -> {new}" if old else str(new)
+    if before.online != after.online:
+        yield f"{ONLINE[before.online]} -> {ONLINE[after.online]}"
+    if before.daemon != after.daemon:
+        yield f"multipathd {before.daemon} -> {after.daemon}"
+    if after.reason is not None and after.reason != before.reason:
+        yield after.reason
+    old_versions = _versions(before)
+    for program, new in _versions(after).items():
+        if old_versions[program] != new:
+            yield f"{program} {old_versions[program]} -> {new}"
     if before.apply != after.apply and after.apply:
         yield f"configuration: {after.apply.error or short(after.apply.digest) + ' applied'}"
     yield from _news(before.warnings, after.warnings)

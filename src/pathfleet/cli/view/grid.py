@@ -106,15 +106,7 @@ def grid(
     for columns in _columns(luns, document, 0 if most and len(nodes) > _NODE_COLUMNS else width):
         rows = _rows(luns, columns, most)
         names = _names(rows, width)
-        lines = render.columns(
-            [
-                [(word, "bold") for word in ("LUN", "STATE", *(column.title for column in columns))],
-                *[
-                    [*_head(name, row[0]), *(_cell(row[0], column, width) for column in columns)]
-                    for name, row in zip(names, rows, strict=True)
-                ],
-            ]
-        )
+        lines = _table(rows, names, columns, width)
         if width is None or _width(lines) <= width:
             grouped = len(columns) < len(nodes) or any(len(row) > 1 for row in rows)
             shown = [row[0] for row in rows]
@@ -123,6 +115,17 @@ def grid(
             )
     words = [[*_head(name, row[0]), (_in_words(row[0], nodes), "")] for name, row in zip(names, rows, strict=True)]
     return Grid(render.table(("LUN", "STATE", "NODES"), words, width), _wwids(rows), in_words=True)
+
+
+def _table(
+    rows: Sequence[tuple[Lun, ...]], names: Sequence[str], columns: Sequence[Nodes], width: int | None
+) -> list[Line]:
+    """Return the lines of the table, which may be too wide. The first LUN of a row stands for all."""
+    heads = ("LUN", "STATE", *(column.title for column in columns))
+    table: list[Line] = [[(head, "bold") for head in heads]]
+    for name, row in zip(names, rows, strict=True):
+        table.append([*_head(name, row[0]), *(_cell(row[0], column, width) for column in columns)])
+    return render.columns(table)
 
 
 def _columns(luns: Sequence[Lun], document: Document, width: int | None) -> Iterator[list[Nodes]]:
@@ -157,11 +160,11 @@ def _names(rows: Sequence[tuple[Lun, ...]], width: int | None) -> list[str]:
 
 def _cut(name: str) -> str:
     """Return a name that fits its column. Labels and the WWIDs of namespaces can differ only at their end."""
-    if (
-        name.startswith("nvme.subsystem:") and name.isascii() and len(name) > _NAME_COLUMNS
-    ):  # an NQN ends with its name
+    if len(name) <= _NAME_COLUMNS or not name.isascii():
+        return render.cut(name, _NAME_COLUMNS)
+    if name.startswith("nvme.subsystem:"):  # an NQN ends with its name
         return render.cut(name, _TAIL) + render.cut(name[_TAIL - _NAME_COLUMNS :], _NAME_COLUMNS - _TAIL)
-    if (is_namespace(name) or "#" in name or "~" in name) and name.isascii() and len(name) > _NAME_COLUMNS:
+    if is_namespace(name) or "#" in name or "~" in name:
         return render.cut(name, _NAME_COLUMNS - _TAIL) + render.cut(name[-_TAIL:], _TAIL)
     return render.cut(name, _NAME_COLUMNS)
 
@@ -227,12 +230,18 @@ def _legend(luns: Sequence[Lun], nodes: Sequence[NodeRow], is_partial: bool, wid
     """Return the meaning of the signs in the table."""
     states = {_state(lun, node) for lun in luns for node in nodes}
     shown = {node.node for node in nodes}
-    flagged = (cell for lun in luns for node, cell in lun.nodes.items() if cell.flags and node in shown)
-    flags = {flag for cell in flagged for flag in _starred(cell, width)}
+    flags = set[str]()
+    for lun in luns:
+        for node, cell in lun.nodes.items():
+            if cell.flags and node in shown:
+                flags.update(_starred(cell, width))
     words = [f"{_SIGNS[state]} {state}" for state in (State.FAILED, State.DEGRADED, State.UNKNOWN) if state in states]
-    words += [f"{_IO_ERRORS_SIGN} {_IO_ERRORS}"] if _IO_ERRORS in flags else []
-    words += [f"{_FLAGGED} other problem"] if flags - {_IO_ERRORS} else []
-    words += [f"{_NOT_MAPPED} not mapped{', or not examined' if is_partial else ''}"] if None in states else []
+    if _IO_ERRORS in flags:
+        words.append(f"{_IO_ERRORS_SIGN} {_IO_ERRORS}")
+    if flags - {_IO_ERRORS}:
+        words.append(f"{_FLAGGED} other problem")
+    if None in states:
+        words.append(f"{_NOT_MAPPED} not mapped, or not examined" if is_partial else f"{_NOT_MAPPED} not mapped")
     return "   ".join(["usable/all paths", *words])
 
 
@@ -240,14 +249,9 @@ def _with_facts(
     lines: list[Line], rows: Sequence[tuple[Lun, ...]], names: Sequence[str], width: int | None
 ) -> list[Line]:
     """Return the lines with as many further columns as fit. They are empty for several LUNs."""
-    luns = [row[0] if len(row) == 1 else None for row in rows]
-    facts = {
-        "SIZE": [render.size(lun.size) if lun else "" for lun in luns],
-        "TRANSPORT": [lun.transport or "?" if lun else "" for lun in luns],
-        "STORAGES": [", ".join(lun.storages) if lun else "" for lun in luns],
-        "WWID": [lun.wwid if lun and lun.wwid not in name else "" for name, lun in zip(names, luns, strict=True)],
-    }
-    for head, texts in facts.items():
+    facts = [_facts(row[0], name) if len(row) == 1 else {} for row, name in zip(rows, names, strict=True)]
+    for head in ("SIZE", "TRANSPORT", "STORAGES", "WWID"):
+        texts = [facts_of_row.get(head, "") for facts_of_row in facts]
         if not any(texts):
             continue
         column = render.columns(
@@ -257,6 +261,15 @@ def _with_facts(
             break
         lines = [[*line, ("  ", ""), *fact] for line, fact in zip(lines, column, strict=True)]
     return lines
+
+
+def _facts(lun: Lun, shown_name: str) -> dict[str, str]:
+    return {
+        "SIZE": render.size(lun.size),
+        "TRANSPORT": lun.transport or "?",
+        "STORAGES": ", ".join(lun.storages),
+        "WWID": "" if lun.wwid in shown_name else lun.wwid,
+    }
 
 
 def _in_words(lun: Lun, nodes: Sequence[NodeRow]) -> str:

@@ -24,7 +24,7 @@ from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
     from pathfleet.core.fabric.answers.lun_paths import LunPath
-    from pathfleet.core.view.guest_status import FoundGuests
+    from pathfleet.core.view.guest_status import FoundGuests, GuestStatus
 
 #: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
 _NODES, _NODES_WITH_PATHS, _USERS = 16, 4, 8
@@ -80,44 +80,71 @@ def _guests(asker: Asker, name: str) -> FoundGuests | None:
 
 
 def _print_guests(found: FoundGuests, asker: Asker, *, details: bool) -> None:
-    from pathfleet.cli.load.tables import diagnoses_of, sentence_lines  # noqa: PLC0415
-
     width = render.terminal_width()
-    for guest in found.guests:
-        if guest is not found.guests[0]:
+    for place, guest in enumerate(found.guests):
+        if place:
             render.put("")
-        style = STYLES[guest.health.value].removeprefix("bold ") if guest.health else ""
-        if guest.io_failed and guest.health is State.OPTIMAL:
-            style = STYLES["degraded"].removeprefix("bold ")
-        if guest.run_state in ("paused", "dead-disk"):
-            style = STYLES["failed"].removeprefix("bold ")
-        lines = [*_text(guest.title, width, f"bold {style}".strip())]
-        has_io = guest.state == "running" and guest.health in (State.OPTIMAL, State.DEGRADED) and not guest.io_failed
-        diagnoses = diagnoses_of(asker, guest.name, guest.node) if has_io else []
-        if guest.state == "running":
-            cells = [(f"LUN {lun.label}", cell) for lun in guest.luns for cell in lun.nodes]
-            # the samples can be newer than the states of the LUNs
-            is_stalled = any(diagnosis.verdict == "stalled" for diagnosis in diagnoses)
-            may_not_continue = guest.unknown or guest.io_failed or is_stalled
-            lines += _fate_of_io(cells, None if may_not_continue else guest.health, width)
-        lines += problem_lines((*guest.problems, *guest.advice), (), width, details=details, rest=None)
-        lines += unexamined_lines(guest.luns[0].unexamined if guest.luns else (), width, details=details)
-        lines += (line for text in guest.unknown for line in labeled("unknown", STYLES["unknown"], text, width))
-        render.print_lines([*lines, *_text(" ".join(guest.elsewhere), width)] if guest.elsewhere else lines)
-        render.print_lines(line for diagnosis in diagnoses for line in sentence_lines(diagnosis))
+        _print_guest(guest, asker, width, details=details)
         for lun in guest.luns:
             render.put("")
-            here = lun.nodes[0] if lun.nodes else None
-            state = (
-                f"{here.state.value}, {here.hold_reason or here.reason}"
-                if here
-                else f"{guest.node} reports no map of it"
-            )
-            render.print_lines(_text(f"LUN {lun.label}: {state}", width))
-            if here and here.paths:
-                _print_paths(lun.nodes, lun.names, details=details)
+            _print_lun_of_guest(lun, guest.node, width, details=details)
     if found.more:
         render.print_lines(_text(f"and {count(found.more, 'more guest')} of that name", width, "dim"))
+
+
+def _print_guest(guest: GuestStatus, asker: Asker, width: int | None, *, details: bool) -> None:
+    """Print the health of a guest, what happens to its I/O, and its problems."""
+    from pathfleet.cli.load.tables import diagnoses_of, sentence_lines  # noqa: PLC0415
+
+    lines = [*_text(guest.title, width, _title_style(guest))]
+    is_running = guest.state == "running"
+    has_io = is_running and guest.health in (State.OPTIMAL, State.DEGRADED) and not guest.io_failed
+    diagnoses = diagnoses_of(asker, guest.name, guest.node) if has_io else []
+    if is_running:
+        cells = [(f"LUN {lun.label}", cell) for lun in guest.luns for cell in lun.nodes]
+        # the samples can be newer than the states of the LUNs
+        is_stalled = any(diagnosis.verdict == "stalled" for diagnosis in diagnoses)
+        may_not_continue = guest.unknown or guest.io_failed or is_stalled
+        lines += _fate_of_io(cells, None if may_not_continue else guest.health, width)
+    lines += problem_lines((*guest.problems, *guest.advice), (), width, details=details, rest=None)
+    if guest.luns:
+        lines += unexamined_lines(guest.luns[0].unexamined, width, details=details)
+    lines += _unknown_lines(guest.unknown, width)
+    if guest.elsewhere:
+        lines += _text(" ".join(guest.elsewhere), width)
+    render.print_lines(lines)
+    render.print_lines(line for diagnosis in diagnoses for line in sentence_lines(diagnosis))
+
+
+def _title_style(guest: GuestStatus) -> str:
+    """Return the style of a guest's title. A guest can be worse off than the paths of its LUNs."""
+    if guest.run_state in ("paused", "dead-disk"):
+        return _bold(State.FAILED)
+    if guest.health is None:
+        return "bold"
+    if guest.io_failed and guest.health is State.OPTIMAL:
+        return _bold(State.DEGRADED)
+    return _bold(guest.health)
+
+
+def _bold(state: State) -> str:
+    return f"bold {STYLES[state.value].removeprefix('bold ')}"
+
+
+def _print_lun_of_guest(lun: LunStatus, node: str, width: int | None, *, details: bool) -> None:
+    """Print the state and the paths of a LUN on the node of its guest."""
+    if not lun.nodes:
+        render.print_lines(_text(f"LUN {lun.label}: {node} reports no map of it", width))
+        return
+    cell = lun.nodes[0]
+    render.print_lines(_text(f"LUN {lun.label}: {cell.state.value}, {cell.hold_reason or cell.reason}", width))
+    if cell.paths:
+        _print_paths(lun.nodes, lun.names, details=details)
+
+
+def _unknown_lines(texts: Sequence[str], width: int | None) -> Iterator[Line]:
+    for text in texts:
+        yield from labeled("unknown", STYLES["unknown"], text, width)
 
 
 def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
@@ -130,7 +157,7 @@ def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
     if found.other_problems:
         lines += _text(f"{count(found.other_problems, 'problem')} elsewhere: `pathfleet status`", width, "dim")
     lines += unexamined_lines(found.unexamined, width, details=details)
-    lines += (line for text in found.unknown for line in labeled("unknown", STYLES["unknown"], text, width))
+    lines += _unknown_lines(found.unknown, width)
     render.print_lines(lines)
     for nodes, most, table, what in (
         (found.nodes, _NODES, partial(_print_nodes, everything=everything), "{}"),
@@ -174,36 +201,48 @@ def _is_failing(problem: Problem) -> bool:
     return problem.code in _FAILING and problem.severity == "error" and problem.plugin != "OK"
 
 
-def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
-    counts = Counter(each.state for each in found.nodes) or Counter([found.cluster_state])
+def _head(lun: LunStatus, width: int | None) -> Iterator[Line]:
+    """Yield the state of a LUN, what that means for I/O, and what the LUN is."""
+    counts = Counter(cell.state for cell in lun.nodes) or Counter([lun.cluster_state])
     worst_first = sorted(counts, key=rank)
-    told = ", ".join(f"{state.value} on {count(counts[state], 'node')}" for state in worst_first)
-    style = STYLES[worst_first[0].value].removeprefix("bold ")
-    name = found.label
-    failing = [_FAILING[problem.code] for problem in found.problems if _is_failing(problem)]
-    if failing:
-        told = f"{', '.join(dict.fromkeys(failing))}; its paths are {told}"
-        style = STYLES["failed"].removeprefix("bold ")
-    yield from _text(f"{name}: {told if found.nodes else 'unknown, on no node'}", width, f"bold {style}")
-    if found.namesakes:
-        yield from labeled("warning", STYLES["degraded"], found.namesakes, width)
-    yield from _fate_of_io([(cell.node, cell) for cell in found.nodes], None if failing else worst_first[0], width)
-    array = found.array_name
-    facts = (
-        name != found.wwid and found.wwid,
-        found.alias not in (None, name) and f"alias {found.alias}",
-        found.size and render.size(found.size),
-        found.transport,
-        array,
-        found.array and found.array not in (array or "") and found.array,
-        found.number is not None and f"number {found.number}",
-        found.storages and f"storage {listed(found.storages)}",
-    )
-    yield from _text(", ".join(each for each in facts if isinstance(each, str)), width, indent=2)
-    if found.storage:
-        yield from _text(found.storage.text, width, "bold")
-    if found.absent:
-        yield from _text(f"no map on {listed(found.absent, _ABSENT)}, and none expected", width, indent=2)
+    states = ", ".join(f"{state.value} on {count(counts[state], 'node')}" for state in worst_first)
+    failures = [_FAILING[problem.code] for problem in lun.problems if _is_failing(problem)]
+    if not lun.nodes:
+        summary = "unknown, on no node"
+    elif failures:
+        summary = f"{', '.join(dict.fromkeys(failures))}; its paths are {states}"
+    else:
+        summary = states
+    yield from _text(f"{lun.label}: {summary}", width, _bold(State.FAILED if failures else worst_first[0]))
+    if lun.namesakes:
+        yield from labeled("warning", STYLES["degraded"], lun.namesakes, width)
+    yield from _fate_of_io([(cell.node, cell) for cell in lun.nodes], None if failures else worst_first[0], width)
+    yield from _text(", ".join(_facts(lun)), width, indent=2)
+    if lun.storage:
+        yield from _text(lun.storage.text, width, "bold")
+    if lun.absent:
+        yield from _text(f"no map on {listed(lun.absent, _ABSENT)}, and none expected", width, indent=2)
+
+
+def _facts(lun: LunStatus) -> Iterator[str]:
+    """Yield the known facts that identify a LUN, without those that its label or the name of its array repeats."""
+    if lun.wwid != lun.label:
+        yield lun.wwid
+    if lun.alias not in (None, lun.label):
+        yield f"alias {lun.alias}"
+    if lun.size:
+        yield render.size(lun.size)
+    if lun.transport is not None:
+        yield lun.transport
+    if lun.array_name is not None:
+        yield lun.array_name
+    is_model_in_name = lun.array and lun.array in (lun.array_name or "")
+    if lun.array is not None and not is_model_in_name:
+        yield lun.array
+    if lun.number is not None:
+        yield f"number {lun.number}"
+    if lun.storages:
+        yield f"storage {listed(lun.storages)}"
 
 
 def _fate_of_io(cells: Sequence[tuple[str, LunOnNode]], worst: State | None, width: int | None) -> Iterator[Line]:

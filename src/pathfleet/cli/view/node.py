@@ -195,9 +195,15 @@ def _print(name: str, found: NodeAnswer, known: NodeKnown, *, paths: bool) -> No
 
 def _print_paths(name: str, maps: list[MapRow], causes: list[CauseEntry], *, of_all: bool) -> None:
     """Print the paths of all maps, or of the first with problems that these causes do not explain."""
-    explained = {wwid for cause in causes for cells in cause.cells if name in cells.nodes for wwid in cells.luns}
+    explained = set[str]()
+    for cause in causes:
+        explained.update(wwid for cells in cause.cells if name in cells.nodes for wwid in cells.luns)
+
+    def has_own_problem(row: MapRow) -> bool:
+        return row.wwid not in explained or bool(row.other_lun or other_flags(row.flags))
+
     troubled = [row for row in maps if row.health is not Health.OPTIMAL or row.flags]
-    unexplained = [row for row in troubled if row.wwid not in explained or row.other_lun or other_flags(row.flags)]
+    unexplained = [row for row in troubled if has_own_problem(row)]
     shown = maps if of_all else unexplained[:_MAPS]
     for row in shown:
         render.put("")

@@ -168,13 +168,20 @@ def _nodes(document: Status, choice: Choice, width: int | None) -> Iterator[Line
         yield from render.paragraph(f"Proxmox VE has {listed(held)} in HA's maintenance mode", "", width)
 
 
+def _applied(node: NodeRow) -> str:
+    """Return the digest of the configuration that a node has applied, or that this failed."""
+    if node.apply is None:
+        return "-"
+    return "failed" if node.apply.error else short(node.apply.digest)
+
+
 def _node_row(node: NodeRow) -> Line:
     words = (
         node.node,
         ONLINE[node.online],
         daemon_of(node),
         f"{node.age} s" if node.age is not None else "-",
-        "-" if node.apply is None else "failed" if node.apply.error else short(node.apply.digest),
+        _applied(node),
         node.versions.multipath_tools or "?",
         node.versions.pathfleet or "?",
     )

@@ -86,12 +86,7 @@ def status(
     With --one-line: 0 OK, 1 WARNING (degraded or another problem), 2 CRITICAL (an error), 3 UNKNOWN (unknown,
     a node does not report, or the cluster store cannot be read).
     """
-    if (everything and problems) or (is_plugin and (watching or everything or problems)):
-        raise click.UsageError("--all, --problems and --one-line exclude each other, and --one-line excludes --watch")
-    if output != "table" and (watching or is_plugin):
-        raise click.UsageError(
-            "--watch and --one-line have no other output format; `pathfleet events -o json` prints changes as JSON"
-        )
+    _check_page_options(output, everything=everything, problems=problems, watching=watching, is_plugin=is_plugin)
     if details and is_plugin:
         raise click.UsageError("--one-line excludes --details")
     if skip_known and not is_plugin:
@@ -112,6 +107,17 @@ def status(
     from pathfleet.cli.view.overview import Choice
 
     _show_cluster(this_node.settings(ctx), Choice(everything, problems, details=details), output, watching=watching)
+
+
+def _check_page_options(output: str, *, everything: bool, problems: bool, watching: bool, is_plugin: bool) -> None:
+    """Raise UsageError if the options choose several pages, or a format that the page does not have."""
+    has_several_pages = sum((everything, problems, is_plugin)) > 1
+    if has_several_pages or (is_plugin and watching):
+        raise click.UsageError("--all, --problems and --one-line exclude each other, and --one-line excludes --watch")
+    if output != "table" and (watching or is_plugin):
+        raise click.UsageError(
+            "--watch and --one-line have no other output format; `pathfleet events -o json` prints changes as JSON"
+        )
 
 
 def _show_cluster(current: Settings, choice: Choice, output: str, *, watching: bool) -> None:
