@@ -52,7 +52,7 @@ def _row(lun: LunSeen, found: LunsSeen) -> tuple[str, ...]:
         render.size(lun.size),
         _maps(lun, found),
         " ".join(lun.storages) or "-",
-        _on_nodes(lun, found, lambda there: str(len(there.disks or ()) or "")),
+        _on_nodes(lun, found, _disk_count),
         _on_nodes(lun, found, lambda there: " ".join(there.holds)),
     )
 
@@ -60,9 +60,18 @@ def _row(lun: LunSeen, found: LunsSeen) -> tuple[str, ...]:
 def _maps(lun: LunSeen, found: LunsSeen) -> str:
     on = [node for node, there in lun.nodes.items() if there.map]
     # a node that reports its disks, but none of this LUN, has no map of it
-    unknown = [node for node in found.unreported if node not in on and (node in lun.nodes or node in found.silent)]
-    words = [_where(on, found.nodes)] if on else []
-    return ", ".join([*words, *([_with_nodes("?", unknown, found.nodes)] if unknown else [])]) or "-"
+    may_have_map = lun.nodes.keys() | found.silent
+    unknown = [node for node in found.unreported if node in may_have_map and node not in on]
+    words = []
+    if on:
+        words.append(_where(on, found.nodes))
+    if unknown:
+        words.append(_with_nodes("?", unknown, found.nodes))
+    return ", ".join(words) or "-"
+
+
+def _disk_count(there: LunThere) -> str:
+    return str(len(there.disks)) if there.disks else ""
 
 
 def _on_nodes(lun: LunSeen, found: LunsSeen, word: Callable[[LunThere], str]) -> str:

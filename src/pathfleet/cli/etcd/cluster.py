@@ -155,10 +155,11 @@ def _print_members(found: list[MemberStatus]) -> None:
 
 def _row(member: MemberStatus) -> tuple[str, ...]:
     words = {True: "yes", False: "no", None: "-"}
+    is_leader_unknown = member.healthy is False and member.leader is None
     return (
         member.name or "-",
         member.state,
-        "unknown" if member.healthy is False and member.leader is None else words[member.leader],
+        "unknown" if is_leader_unknown else words[member.leader],
         words[member.healthy],
         " ".join(member.peer_urls),
         " ".join(member.client_urls) or "-",

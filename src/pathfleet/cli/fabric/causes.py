@@ -95,7 +95,14 @@ def lines(
 
 def _as_problem(cause: CauseEntry) -> Problem:
     return Problem(
-        *("", cause.severity, "cause", cause.id, cause.nodes, "", "", cause.remedy),
+        code="",
+        severity=cause.severity,
+        kind="cause",
+        subject=cause.id,
+        nodes=cause.nodes,
+        seen="",
+        meaning="",
+        remedy=cause.remedy,
         id=cause.id,
         title=cause.title,
         detail=cause.effect,

@@ -54,30 +54,27 @@ async def _published(current: Settings, name: str) -> tuple[FabricReport, str, N
 
 def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) -> None:
     rows = []
-    for each in connections_of(found):
-        near, far = each.initiator, each.target
-        rows.append((
-            port_cell(near.name, notes.initiator_name(node, near.name), device_of(near)),
-            near.link or "?", "direct" if near.direct else _word(near.switch),
-            port_cell(near.fabric or "-"), near.adapter or "-",
-            port_cell(far.name, notes.target_name(far.name)),
-            port_cell(far.node or "-"), _word(far.group), _word(far.switch), each.session,
-            f"{each.luns_usable}/{each.luns}" if is_current else "?",
-        ))  # fmt: skip
-    heads = (
-        "INITIATOR",
-        "LINK",
-        "SWITCH",
-        "FABRIC",
-        "ADAPTER",
-        "TARGET",
-        "ARRAY",
-        "GROUP",
-        "SWITCH",
-        "SESSION",
-        "LUNS",
-    )
-    render.print_table(heads, rows)
+    for connection in connections_of(found):
+        initiator = connection.initiator
+        target = connection.target
+        initiator_cells = (
+            port_cell(initiator.name, notes.initiator_name(node, initiator.name), device_of(initiator)),
+            initiator.link or "?",
+            "direct" if initiator.direct else _word(initiator.switch),
+            port_cell(initiator.fabric or "-"),
+            initiator.adapter or "-",
+        )
+        target_cells = (
+            port_cell(target.name, notes.target_name(target.name)),
+            port_cell(target.node or "-"),
+            _word(target.group),
+            _word(target.switch),
+        )
+        luns = f"{connection.luns_usable}/{connection.luns}" if is_current else "?"
+        rows.append((*initiator_cells, *target_cells, connection.session, luns))
+    initiator_heads = ("INITIATOR", "LINK", "SWITCH", "FABRIC", "ADAPTER")
+    target_heads = ("TARGET", "ARRAY", "GROUP", "SWITCH")
+    render.print_table((*initiator_heads, *target_heads, "SESSION", "LUNS"), rows)
     render.say(*_further(found))
     transports = {port.transport.partition("-")[0] for port in found.initiators}
     transports.update(protocol_of(connection.initiator, connection.target) for connection in connections_of(found))

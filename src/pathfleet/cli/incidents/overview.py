@@ -35,11 +35,12 @@ def short_lines(past: Outages, events: Iterable[Row], *, is_narrow: bool) -> Ite
 def outside_windows(past: Outages) -> list[Incident]:
     """Return the incidents, the oldest first, without planned ones for which a maintenance window stands."""
     windows = [event for event in past.events if event.kind == "maintenance"]
-    return [
-        incident
-        for incident in reversed(past.incidents)
-        if incident.severity != "info" or not any(_is_during(incident, window) for window in windows)
-    ]
+    incidents = []
+    for incident in reversed(past.incidents):
+        is_planned = incident.severity == "info" and any(_is_during(incident, window) for window in windows)
+        if not is_planned:
+            incidents.append(incident)
+    return incidents
 
 
 def in_order_of_time(past: Outages, incidents: Iterable[Row], events: Iterable[Row]) -> Iterator[Line]:

@@ -190,21 +190,37 @@ def print_fact(term: str, text: str) -> None:
 
 
 def _facts(match: NameMatch) -> Iterator[tuple[str, str]]:
+    """Yield the lines about an object, each as a label and a text."""
     if match.inventory:
-        sizes = [lun.size for lun in match.inventory.luns if lun.size is not None]
-        is_size_known = 0 < len(sizes) == len(match.inventory.luns)
-        yield "model", ", ".join(match.inventory.models) or "unknown"
-        yield "has", count(len(match.inventory.luns), "LUN") + (f", {size_text(sum(sizes))}" if is_size_known else "")
-    elif match.luns:
-        luns = [f"{lun.label} ({', '.join((*io_marks(lun), lun.state.value))})" for lun in match.luns]
-        yield "LUNs" if luns[1:] else "LUN", _joined(luns, match.more_luns)
-    if match.kind != "guest" and not match.inventory:
-        users = [user.name if match.node else f"{user.name} on {user.node}" for user in match.users]
-        yield "used by", _joined(users, match.more_users) or f"no known guest or mount on {match.node or 'any node'}"
+        yield from _inventory_facts(match.inventory)
+    else:
+        yield from _luns_and_users(match)
     for port in match.ports:
         yield port.role, f"{', '.join(filter(None, (port.label, port.address)))} ({port.state_text})"
     yield from (("problem", title) for title in match.problems)
     yield from (("note", note) for note in match.notes)
+    yield from _next_commands(match)
+
+
+def _inventory_facts(inventory: Inventory) -> Iterator[tuple[str, str]]:
+    yield "model", ", ".join(inventory.models) or "unknown"
+    luns = count(len(inventory.luns), "LUN")
+    sizes = [lun.size for lun in inventory.luns if lun.size is not None]
+    is_total_known = 0 < len(sizes) == len(inventory.luns)
+    yield "has", f"{luns}, {size_text(sum(sizes))}" if is_total_known else luns
+
+
+def _luns_and_users(match: NameMatch) -> Iterator[tuple[str, str]]:
+    if match.luns:
+        luns = [f"{lun.label} ({', '.join((*io_marks(lun), lun.state.value))})" for lun in match.luns]
+        yield "LUNs" if len(luns) > 1 else "LUN", _joined(luns, match.more_luns)
+    if match.kind != "guest":
+        users = [user.name if match.node else f"{user.name} on {user.node}" for user in match.users]
+        yield "used by", _joined(users, match.more_users) or f"no known guest or mount on {match.node or 'any node'}"
+
+
+def _next_commands(match: NameMatch) -> Iterator[tuple[str, str]]:
+    """Yield the commands that show more about an object."""
     short_ids = {port.id: port.short_id or port.id for port in match.ports}
     if match.kind in ("path", "disk", "connection", "problem") and match.ports:
         yield "latency", f"run `pathfleet status {shlex.quote(short_ids[match.ports[0].id])}`"

@@ -67,29 +67,36 @@ def list_(ctx: click.Context, output: str) -> None:
     found = current.storages
     shown = Storages(
         current.digest,
-        [_row(each) for each in found.storages.values()],
+        [_row(storage) for storage in found.storages.values()],
         [f"line {problem.line}: {problem.message}" for problem in found.problems],
     )
     render.show(shown, output, lambda: _print(shown))
 
 
-def _row(each: Storage) -> StorageRow:
-    nodes = None if each.nodes is None else typed_names.in_order(each.nodes)
-    return StorageRow(each.id, each.kind, not each.disabled, nodes, each.base, each.vgname, sorted(each.content))
+def _row(storage: Storage) -> StorageRow:
+    return StorageRow(
+        storage=storage.id,
+        type=storage.kind,
+        enabled=not storage.disabled,
+        nodes=None if storage.nodes is None else typed_names.in_order(storage.nodes),
+        base=storage.base,
+        vgname=storage.vgname,
+        content=sorted(storage.content),
+    )
+
+
+def _cells(storage: StorageRow) -> tuple[str, ...]:
+    enabled = "yes" if storage.enabled else "no"
+    nodes = "all" if storage.nodes is None else " ".join(storage.nodes)
+    content = ",".join(storage.content) or "-"
+    return storage.storage, storage.type, enabled, nodes, storage.base or "-", storage.vgname or "-", content
 
 
 def _print(shown: Storages) -> None:
     if not shown.storages:
         render.say("no storages; add one on a LUN with `pathfleet storage add lun WWID --storage ID`")
     else:
-        rows = [
-            (
-                row.storage, row.type, "yes" if row.enabled else "no",
-                "all" if row.nodes is None else " ".join(row.nodes),
-                row.base or "-", row.vgname or "-", ",".join(row.content) or "-",
-            )
-            for row in shown.storages
-        ]  # fmt: skip
+        rows = [_cells(storage) for storage in shown.storages]
         render.print_table(("STORAGE", "TYPE", "ENABLED", "NODES", "BASE", "GROUP", "CONTENT"), rows)
     for problem in shown.problems:
         render.say(f"ignored in storage.cfg: {problem}")

@@ -59,17 +59,15 @@ def status(ctx: click.Context, name: str | None, output: str) -> None:
     places, statuses = this_node.in_store(ctx, find, writing=False)
     rows = [_status_row(each, statuses.get(each.id), current.node) for each in places]
     columns = ("STORAGE", "TYPE", "ACTIVE", "TOTAL", "USED", "FREE", "REASON")
-    cells = [
-        (
-            row.storage, row.type, "yes" if row.active else "no",
-            render.size(row.total),
-            *(render.size(each) if row.type == "lvm" else "-" for each in (row.used, row.free)),
-            row.reason or "",
-        )
-        for row in rows
-    ]  # fmt: skip
+    cells = [_status_cells(row) for row in rows]
     render.show(rows, output, lambda: render.print_table(columns, cells))
     ctx.exit(0 if all(each.active for each in statuses.values()) else 1)
+
+
+def _status_cells(row: StatusRow) -> tuple[str, ...]:
+    active = "yes" if row.active else "no"
+    used_and_free = (render.size(row.used), render.size(row.free)) if row.type == "lvm" else ("-", "-")
+    return row.storage, row.type, active, render.size(row.total), *used_and_free, row.reason or ""
 
 
 def _status_row(each: Storage, found: StorageStatus | None, node: str) -> StatusRow:
