@@ -143,8 +143,9 @@ class Peers:
         port = Endpoint.parse(base.partition("://")[2]).port
         if self._live.view.source.on_proxmox:
             infos = (each.published.info for each in self._live.columns.values())
+            apis = (info.api for info in infos if info and info.api)
             # the ipset `management` and the alias `local_network` are invalid in a rule unless an admin defined them
-            source = _network_of(info.api for info in infos if info and info.api) or "NETWORK_OF_THE_NODES"
+            source = _network_of(apis) or "NETWORK_OF_THE_NODES"
             rule = f"--type in --action ACCEPT --proto tcp --dport {port} --source {source} --enable 1"
             command = f"run `pvesh create /cluster/firewall/rules {rule}`"
         else:
@@ -190,8 +191,11 @@ def _network_of(apis: Iterable[str]) -> str | None:
         return None
     if not found or found[0] is None:
         return None
-    networks = (ip_network((found[0], length), strict=False) for length in _PREFIXES[found[0].version])
-    return next((str(network) for network in networks if all(ip and ip in network for ip in found)), None)
+    for length in _PREFIXES[found[0].version]:
+        network = ip_network((found[0], length), strict=False)
+        if all(ip and ip in network for ip in found):
+            return str(network)
+    return None
 
 
 def trusted(node: str, info: PublishedNodeInfo, api: str) -> tuple[str, ssl.SSLContext | bool]:

@@ -95,22 +95,15 @@ class Relay:
         asked: Mapping[str, bytes] = {},
         body: bytes = b"",
     ) -> httpx2.Response | None:
+        """Return the response of the first holder that accepts a request. Raises Unreachable if a change broke off."""
         import httpx2  # noqa: PLC0415 - see `transport_errors`
 
         reads = method in ("GET", "HEAD")
         timeout = httpx2.Timeout(_READ_SECONDS if reads else _WRITE_SECONDS, connect=_CONNECT_SECONDS)
-        # one that hangs would delay each request
-        failed_at = {name: self._failed.get(name, -math.inf) for name in self.holders.names}
-        in_turn = (name for name in sorted(failed_at, key=failed_at.__getitem__) if name != self.holders.node)
-        names = [name for name in in_turn if time.monotonic() - failed_at[name] >= AVOID_SECONDS]
+        names = self._holders_to_try()
         for name in names:
             info = await (self.holders.info(name, 0) if name in self._failed else self.holders.info(name))
-            own = {
-                "authorization": self._peers.identity(name),
-                ROLE_HEADER: client.role,
-                CLIENT_HEADER: quote(client.name),
-            }
-            headers = {"accept-encoding": b"identity", **asked, **{key: text.encode() for key, text in own.items()}}
+            headers = self._headers(name, client, asked)
             self._starting.discard(name)
             why = "no API address"
             try:
@@ -118,9 +111,8 @@ class Relay:
                     base, tls = trusted(name, info, info.api)
                     session = httpx2.AsyncClient(verify=tls, trust_env=False, timeout=timeout)
                     await stack.enter_async_context(session)
-                    pairs = [(key.encode(), value) for key, value in headers.items()]
                     url = base + quote(target, safe="/?&=%+")
-                    sent = session.stream(method, url, headers=pairs, content=body)
+                    sent = session.stream(method, url, headers=headers, content=body)
                     holder = Agent(name, "", ANSWER_LIMIT, base, tls)
                     # a large update can keep all holders busy, so the last one gets its time
                     async with holder.unless_silent() if reads and name != names[-1] else nullcontext():
@@ -139,10 +131,32 @@ class Relay:
                     raise Unreachable(
                         f"lost the connection to node {name}, which may have made the change; check the result"
                     ) from error
-            if name not in self._failed:
-                log.warning("holder-not-reached node=%s error=%s", name, why)
-            self._failed[name] = time.monotonic()
+            self._note_failure(name, why)
         return None
+
+    def _holders_to_try(self) -> list[str]:
+        """Return the other holders, first those that have not failed, and then by the time of their failure."""
+        failed_at = {name: self._failed.get(name, -math.inf) for name in self.holders.names}
+        in_turn = (name for name in sorted(failed_at, key=failed_at.__getitem__) if name != self.holders.node)
+        # one that hangs would delay each request
+        return [name for name in in_turn if time.monotonic() - failed_at[name] >= AVOID_SECONDS]
+
+    def _headers(self, holder: str, client: Principal, asked: Mapping[str, bytes]) -> list[tuple[bytes, bytes]]:
+        """Return the headers that a client has `asked` with, and those that identify it and this node."""
+        headers = {
+            "accept-encoding": b"identity",
+            **asked,
+            "authorization": self._peers.identity(holder).encode(),
+            ROLE_HEADER: client.role.encode(),
+            CLIENT_HEADER: quote(client.name).encode(),
+        }
+        return [(key.encode(), value) for key, value in headers.items()]
+
+    def _note_failure(self, holder: str, why: str) -> None:
+        """Avoid a holder for a while. Only the first of several failures in a row is logged."""
+        if holder not in self._failed:
+            log.warning("holder-not-reached node=%s error=%s", holder, why)
+        self._failed[holder] = time.monotonic()
 
 
 class _Relayed(StreamingResponse):

@@ -104,7 +104,9 @@ async def of_cluster(call: Call, query: DoctorQuery) -> Diagnosis:
     if not (call.service.relay and call.service.relay.holders.is_large):
         return await examine()
     asker = None if query.fresh else call.asked_node
-    ahead = [task for (of, node), task in _running.items() if of is live and node and asker][-1:]
+    ahead = []  # an examination that asks every node neither waits nor is waited for
+    if asker:
+        ahead = [task for (view, node), task in _running.items() if view is live and node][-1:]
 
     async def in_turn() -> Diagnosis:
         if ahead:  # many at once would take the threads and the memory that the view needs

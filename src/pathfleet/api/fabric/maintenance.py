@@ -75,11 +75,13 @@ async def maintenance_windows(call: Call, query: WindowsQuery) -> list[Maintenan
     ready(call.service.live)
     windows = call.service.live.fabric.all_windows()
     last_end = max((window.ended or 0 for window in windows), default=0)
-    return [
-        await ha.with_reminder(call.service.store, window) if window.ended in (None, last_end) else window
-        for window in windows
-        if query.all or window.ended is None
-    ]
+    listed = []
+    for window in windows:
+        if window.ended is not None and not query.all:
+            continue
+        is_open_or_latest = window.ended in (None, last_end)
+        listed.append(await ha.with_reminder(call.service.store, window) if is_open_or_latest else window)
+    return listed
 
 
 @operation("POST", _PATH, needs=Role.OPERATOR, summary="Start a maintenance window", tag="cluster")

@@ -96,10 +96,12 @@ async def metrics(call: Call, query: MetricsQuery) -> Response:
             async with asyncio.timeout(_URGENT_RELAY_SECONDS if own and own.store_trouble else None):
                 content = await relay.get(PREFIX + of_cluster.path, call.principal)
             relayed = msgspec.json.decode(content or b"", type=dict[str, Families])["data"]
+    has_view = live.ready and not rests
+    is_store_up = (live.ready or rests) and live.outage is None
     scrape = Scrape(
         call.service.maps(),
-        _cluster(call) if query.cluster and live.ready and not rests else None,
-        store_up=(live.ready or rests) and live.outage is None,
+        _cluster(call) if query.cluster and has_view else None,
+        store_up=is_store_up,
         paths=query.paths,
         relayed=relayed,
         own_alerts=own.conditions() if own else (),

@@ -9,6 +9,7 @@ import asyncio
 import logging
 import re
 import time
+from collections.abc import Container, Mapping
 from contextlib import suppress
 from typing import Final, TypeVar
 from urllib.parse import quote, unquote_to_bytes
@@ -173,17 +174,18 @@ async def _role(proxy: _Proxy, ticket: str, user: str) -> Role:
     # The list of all paths lacks those without an ACL, such as /mapping/notifications, and grows with the cluster.
     paths = dict.fromkeys(path for needs in _NEEDS.values() for path in needs)
     held = {path: await _privileges(proxy, ticket, path) for path in paths}
-    lacks = {
-        role: [
-            f"{privilege} on {path}{' and below' if path in _PARENTS else ''}"
-            for path, privilege in needs.items()
-            if privilege not in held[path]
-        ]
-        for role, needs in _NEEDS.items()
-    }
-    if lacks[Role.AUDITOR]:
-        raise _Rejected(f"{user} lacks {', '.join(lacks[Role.AUDITOR])}; the role PVEAuditor on / grants that")
-    return Role.AUDITOR if lacks[Role.ADMIN] else Role.ADMIN
+    if lacks := _lacking(Role.AUDITOR, held):
+        raise _Rejected(f"{user} lacks {', '.join(lacks)}; the role PVEAuditor on / grants that")
+    return Role.AUDITOR if _lacking(Role.ADMIN, held) else Role.ADMIN
+
+
+def _lacking(role: Role, held: Mapping[str, Container[str]]) -> list[str]:
+    """Return the privileges that a role needs, and that are not `held` on their path."""
+    return [
+        f"{privilege} on {path} and below" if path in _PARENTS else f"{privilege} on {path}"
+        for path, privilege in _NEEDS[role].items()
+        if privilege not in held[path]
+    ]
 
 
 async def _privileges(proxy: _Proxy, ticket: str, path: str) -> set[str]:
