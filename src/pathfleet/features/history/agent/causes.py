@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable, Mapping
 from sqlite3 import Connection
 from typing import Final
 
@@ -30,7 +30,7 @@ class Causes:
         #: The current causes as `_joined` returns them.
         self._current: dict[str, CauseEntry] = {}
         #: The causes that a repair may have left for a moment, each with the time from which an outage counts anyway.
-        self._left: dict[str, int] = {}
+        self._leftovers: dict[str, int] = {}
         self._viewed: float | None = None
         #: The causes that ended, each with the time and its `unresolved`, until the file has them.
         self.ended: list[tuple[CauseEntry, int, str | None]] = []
@@ -40,26 +40,57 @@ class Causes:
 
     def look(self, now: int, *, is_alone: bool) -> None:
         """Take the causes of a moment. A node that `is_alone` finds no new one but that of the store."""
-        before, fabric = self._current, self._live.fabric
-        found = {cause.id: _joined(cause, before.get(cause.id)) for cause in fabric.causes(now).causes}
-        if is_alone:
-            found = {name: cause for name, cause in found.items() if name in before or name == STORE}
-        new = {name for name, cause in found.items() if name not in before and cause.state != "unsteady"}
-        # an update in a large cluster takes seconds, so there a cause is late only if the last view could have had it
-        late, self._viewed = min(now - FOUND_SECONDS, self._viewed or now), fabric.pinned_at
-        self._left = {name: time for name, time in self._left.items() if now < time or not _is_outage(before[name])}
-        counts_from = now if before.keys() <= found.keys() else now + PASSING_SECONDS["error"]
-        left = {name: counts_from for name in new if self._since(found[name]) < late} | self._left
-        left = {name: time for name, time in left.items() if name in found and not found[name].settled}
+        before = self._current
+        in_view = self._in_view(now, is_alone=is_alone)
+        new = {name: cause for name, cause in in_view.items() if name not in before and cause.state != "unsteady"}
+        leftovers_before = self._still_leftovers(now)
+        # a repair ends a cause; without one, such as after a start of the agent, an outage counts at once
+        has_cause_gone = not before.keys() <= in_view.keys()
+        counts_from = now + PASSING_SECONDS["error"] if has_cause_gone else now
+        leftovers = dict.fromkeys(self._found_late(new.values(), now), counts_from) | leftovers_before
+        self._leftovers = {
+            name: time for name, time in leftovers.items() if name in in_view and not in_view[name].settled
+        }
+        self._viewed = self._live.fabric.pinned_at
+
         # a cause that is now unknown or part of a larger one has not ended
-        self._current = {name: each for name, each in before.items() if each.settled and self._goes_on(name)} | found
+        hidden = {name: cause for name, cause in before.items() if cause.settled and self._goes_on(name)}
+        self._current = hidden | in_view
         # one that gave way to another before it settled was an error, because not all nodes had reported
-        errors = self._left if new <= left.keys() else before
-        ended = (each for name, each in before.items() if name not in self._current)
-        self.ended += (
-            (each, now, fabric.unresolved(each.id)) for each in ended if each.settled or each.id not in errors
-        )
-        self._left = left
+        has_real_new_cause = not new.keys() <= self._leftovers.keys()
+        self._note_ended(before, now, mistaken=before if has_real_new_cause else leftovers_before)
+
+    def _in_view(self, now: int, *, is_alone: bool) -> dict[str, CauseEntry]:
+        """Return by id the causes that the view has now, each joined with its earlier state."""
+        causes = {}
+        for cause in self._live.fabric.causes(now).causes:
+            before = self._current.get(cause.id)
+            if is_alone and before is None and cause.id != STORE:
+                continue
+            causes[cause.id] = _joined(cause, before)
+        return causes
+
+    def _still_leftovers(self, now: int) -> dict[str, int]:
+        """Return the leftovers without the outages that have lasted long enough to count."""
+        return {
+            name: counts_from
+            for name, counts_from in self._leftovers.items()
+            if now < counts_from or not _is_outage(self._current[name])
+        }
+
+    def _found_late(self, new: Iterable[CauseEntry], now: int) -> list[str]:
+        """Return the ids of the new causes that began so long ago that a repair may have left them."""
+        # an update in a large cluster takes seconds, so there a cause is late only if the last view could have had it
+        late_before = min(now - FOUND_SECONDS, self._viewed or now)
+        return [cause.id for cause in new if self._since(cause) < late_before]
+
+    def _note_ended(self, before: Mapping[str, CauseEntry], now: int, *, mistaken: Container[str]) -> None:
+        """Add the causes that are over to `ended`, without the `mistaken` ones that never settled."""
+        for name, cause in before.items():
+            if name in self._current:
+                continue
+            if cause.settled or name not in mistaken:
+                self.ended.append((cause, now, self._live.fabric.unresolved(name)))
 
     def waiting(self) -> list[int]:
         """Return the beginnings of the causes that the last write left for the next one."""

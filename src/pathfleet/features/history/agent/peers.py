@@ -69,16 +69,10 @@ class GapFiller:
         postponed: set[Gap] = set()
         while peers:
             self._exhausted = {gap: self._exhausted.get(gap, set()) for gap in await self._find()}
-            requests = [
-                (gap, node)
-                for gap, exhausted in self._exhausted.items()
-                if gap not in postponed and (len(exhausted) < _ENOUGH_PEERS or self._needs_all(gap))
-                for node in peers
-                if node not in exhausted
-            ]
-            if not requests:
+            request = self._next_request(peers, postponed)
+            if request is None:
                 break
-            gap, node = requests[0]
+            gap, node = request
             try:
                 copy = await self._last_page(peers[node], gap)
             except PathfleetError as error:
@@ -91,6 +85,18 @@ class GapFiller:
                 postponed.add(gap)
                 self.is_waiting = True
         self.is_waiting = bool(postponed)
+
+    def _next_request(self, peers: Mapping[str, Source], postponed: set[Gap]) -> tuple[Gap, str] | None:
+        """Return the first gap that is worth a request, with a peer that may still have something for it."""
+        for gap, exhausted in self._exhausted.items():
+            if gap in postponed:
+                continue
+            if len(exhausted) >= _ENOUGH_PEERS and not self._needs_all(gap):
+                continue  # the whole cluster was probably down
+            for node in peers:
+                if node not in exhausted:
+                    return gap, node
+        return None
 
     def _needs_all(self, gap: Gap) -> bool:
         return gap.kind == "without-store" and self._clock() - gap.end < _ASK_ALL_SECONDS

@@ -51,34 +51,41 @@ def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bo
     is_first = db.execute("SELECT 1 FROM present LIMIT 1").fetchone() is None
     if is_first and not whole:
         return False
-    ids, found = Ids(db), list[tuple[int, str, str, Change]]()
+    ids = Ids(db)
+    all_changes: list[tuple[int, str, str, Change]] = []
     names = dict.fromkeys(name for _, lun, node, _ in seen for name in (lun, node))
     ids.load(names)
     known = _present(db, None if whole else [ids[name] for name in names])
     fresh = dict[tuple[int, bytes], list[int]]()
-    for (lun, node), each in _of_whole(ids, now, seen, known) if whole else _points(seen).items():
+    all_points = _of_whole(ids, now, seen, known) if whole else _points(seen).items()
+    for (lun, node), points in all_points:
         key = ids[lun], ids[node]
         before = old = known.get(key[1], {}).get(key[0])
-        for time, seen_then in steps(old, each) if lun and not whole else each:
+        for time, seen_then in steps(old, points) if lun and not whole else points:
             facts = seen_then if lun else completed(before, seen_then)
             if not is_first:
                 changes = lun_changes(before, facts) if lun else node_changes(before, facts)
-                found += ((time, lun, node, change) for change in changes)
+                all_changes += ((time, lun, node, change) for change in changes)
             before = facts
         if before is None:
             db.execute("DELETE FROM present WHERE lun = ? AND node = ?", key)
         elif before != old:
             fresh.setdefault((key[0], before), []).append(key[1])
-    alike = dict[tuple[bytes, str], list[int]]()
-    for (number, same), nodes in fresh.items():
-        alike.setdefault((same, as_json(nodes)), []).append(number)
-    query = "INSERT OR REPLACE INTO present SELECT lun.value, node.value, ? FROM json_each(?) node, json_each(?) lun"
-    db.executemany(query, ((*shared, as_json(luns)) for shared, luns in alike.items()))
+    _set_all_present(db, fresh)
     if is_first:
         add_start(ids, now, Change("gap", "recording starts"))
-    for group in grouped(found):
+    for group in grouped(all_changes):
         add(ids, group.time, group.change, group.nodes, group.luns)
     return True
+
+
+def _set_all_present(db: Connection, nodes_by_lun: dict[tuple[int, bytes], list[int]]) -> None:
+    """Set the last known facts of LUNs on their nodes. LUNs with the same facts and nodes share one statement."""
+    alike = dict[tuple[bytes, str], list[int]]()
+    for (lun, facts), nodes in nodes_by_lun.items():
+        alike.setdefault((facts, as_json(nodes)), []).append(lun)
+    query = "INSERT OR REPLACE INTO present SELECT lun.value, node.value, ? FROM json_each(?) node, json_each(?) lun"
+    db.executemany(query, ((facts, nodes, as_json(luns)) for (facts, nodes), luns in alike.items()))
 
 
 def _points(seen: Iterable[Seen]) -> dict[tuple[str, str], list[Point]]:

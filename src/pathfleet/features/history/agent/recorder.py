@@ -327,7 +327,27 @@ class Recorder:
         return True
 
     async def _follow(self, sources: Callable[[], Iterable[Source]]) -> None:
-        journal, self._is_copying = self._live.journal, any(sources())
+        """Copy what was missed, and then write the changes of the view whenever it is quiet or they are overdue."""
+        await self._copy_missed(sources)
+        while True:
+            if self._is_recording and not self._changes:  # a jump need not cause news, and the next has the new time
+                await self._follow_clock()
+            now = self._take_news()
+            limit = HELD_SECONDS if self._causes.began else STARTING_SECONDS
+            is_overdue = bool(self._changes) and now - self._changes[0][0] >= limit
+            if not is_overdue and await self._live.journal.wait(self._last, self._patience()):
+                await asyncio.sleep(self._gather_seconds)
+                continue
+            await self._write_changes()
+            await self._follow_clock()
+            correction, self._correction = self._correction, None
+            if correction and self._correct_deliveries:
+                await self._correct_deliveries(correction)
+
+    async def _copy_missed(self, sources: Callable[[], Iterable[Source]]) -> None:
+        """Wait for the view, and catch up with the first source that works."""
+        journal = self._live.journal
+        self._is_copying = any(sources())
         while not self._live.ready:
             await journal.wait(journal.latest, 1.0)
         self._allow_time()
@@ -335,37 +355,33 @@ class Recorder:
             if await self._catch_up(source):
                 break
         self._is_copying = False
-        while True:
-            if self._is_recording and not self._changes:  # a jump need not cause news, and the next has the new time
-                await self._follow_clock()
-            news, self._last = journal.since(self._last), journal.latest
-            now = self._now()
-            self._whole |= news is None
-            self._changes += ((now, event.change) for event in news or ())
-            self._look_at_problems(now, None if news is None else (event.change for event in news))
-            self._causes.look(now, is_alone=self._is_alone())
-            limit = HELD_SECONDS if self._causes.began else STARTING_SECONDS
-            is_old = bool(self._changes) and now - self._changes[0][0] >= limit
-            if not is_old and await journal.wait(self._last, self._patience()):
-                await asyncio.sleep(self._gather_seconds)
-                continue
-            self._look_at_problems(self._now(), None)
-            self._causes.look(self._now(), is_alone=self._is_alone())
-            self._allow_time()
-            seen = (
-                present.all_seen(self._live.document(), self._now()) if self._whole else present.seen_in(self._changes)
-            )
-            may_end_gap = self._whole or any(episode.id == STORE for episode in self._episodes.ended)
-            names = labels.of_view(self._live.view)
-            self._whole = not await self._write(partial(self._record, seen, names, self._whole))
-            del seen  # it can have every cell of the cluster
-            self._changes = []
-            if may_end_gap:
-                self._gap_filler.wake()
-            await self._follow_clock()
-            correction, self._correction = self._correction, None
-            if correction and self._correct_deliveries:
-                await self._correct_deliveries(correction)
+
+    def _take_news(self) -> int:
+        """Hold the new events of the journal for the next write, and return the time that they get."""
+        news = self._live.journal.since(self._last)
+        self._last = self._live.journal.latest
+        now = self._now()
+        if news is None:  # the journal does not have them all
+            self._whole = True
+            self._look_at_problems(now, None)
+        else:
+            self._changes += ((now, event.change) for event in news)
+            self._look_at_problems(now, (event.change for event in news))
+        self._causes.look(now, is_alone=self._is_alone())
+        return now
+
+    async def _write_changes(self) -> None:
+        """Write the held changes, problems and causes. After a failure, the next write compares the whole state."""
+        self._look_at_problems(self._now(), None)
+        self._causes.look(self._now(), is_alone=self._is_alone())
+        self._allow_time()
+        seen = present.all_seen(self._live.document(), self._now()) if self._whole else present.seen_in(self._changes)
+        may_end_gap = self._whole or any(episode.id == STORE for episode in self._episodes.ended)
+        names = labels.of_view(self._live.view)
+        self._whole = not await self._write(partial(self._record, seen, names, self._whole))
+        self._changes = []
+        if may_end_gap:
+            self._gap_filler.wake()
 
     async def _follow_node_events(self) -> None:
         """Record reboots and the nodes' own outages, which the journal does not have."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Collection, Iterable
 from typing import Annotated
@@ -91,40 +92,60 @@ async def history(call: Call, query: HistoryQuery) -> History:
     """
     live, (since, until) = recording(call), _range(query)
     is_narrow = bool(query.lun or query.node or query.cause)
-    meant = await Meant.of(call.service) if is_narrow else Meant(live, RecordedNames())
+    meant = await _meant(call, is_narrow=is_narrow)
     lun = await _lun(call, meant, query)
     names = tuple(filter(None, (lun, query.node and meant.node(query.node))))
     component = meant.component(query.cause) if query.cause else Component()
     causes = component.names
-    found = await recorder_of(call.service).find(
+    recorded = await recorder_of(call.service).find(
         Query(since, names, query.limit, query.each or query.incidents, causes, until)
     )
-    columns, luns = live.columns.values(), {wwid for entry in found.entries for wwid in entry.luns}
-    aliases = {wwid: next(filter(None, (column.name_of(wwid) for column in columns)), None) for wwid in luns}
-    entries, unseen = found.entries, (*found.unseen, *_silent(live, names if query.node else ()))
+    luns = {wwid for entry in recorded.entries for wwid in entry.luns}
+    aliases = _aliases(live, luns)
+    unseen = (*recorded.unseen, *_silent(live, names if query.node else ()))
+    entries = recorded.entries
     if query.incidents:
-        asked = {*component.parts, *map(node_id, names)} if is_narrow else None
-        entries = tuple(incidents(entries, _windows(live, found.since, asked)))
-    changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, found.since)
+        parts = {*component.parts, *map(node_id, names)} if is_narrow else None
+        entries = tuple(incidents(entries, _windows(live, recorded.since, parts)))
+    changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, recorded.since)
+    given_names = {wwid: name for wwid, name in live.notes.lun_names.items() if wwid in luns}
     return replace(
-        found,
+        recorded,
         entries=tuple(_until((*entries, *changes), until)),
-        trouble="; ".join(filter(None, (found.trouble, trouble))) or None,
+        trouble=_joined_troubles(recorded.trouble, trouble),
         unseen=unseen,
         unknown=meant.unknown,
-        names={wwid: alias for wwid, alias in aliases.items() if alias},
-        given_names={wwid: name for wwid, name in live.notes.lun_names.items() if wwid in luns},
+        names=aliases,
+        given_names=given_names,
         labels=await lun_labels(call.service, luns),
         losses=_counted_losses(live, (*causes, *component.parts), since, until) if causes else {},
     )
 
 
+async def _meant(call: Call, *, is_narrow: bool) -> Meant:
+    """Return the finder of typed names. Only a query with a filter needs the names in the history."""
+    return await Meant.of(call.service) if is_narrow else Meant(call.service.live, RecordedNames())
+
+
+def _aliases(live: Live, wwids: Iterable[str]) -> dict[str, str]:
+    """Return by WWID the name of a LUN's map on the first node that has one."""
+    columns = live.columns.values()
+    aliases = {wwid: next(filter(None, (column.name_of(wwid) for column in columns)), None) for wwid in wwids}
+    return {wwid: alias for wwid, alias in aliases.items() if alias}
+
+
+def _joined_troubles(*troubles: str | None) -> str | None:
+    return "; ".join(filter(None, troubles)) or None
+
+
 def _counted_losses(live: Live, names: Iterable[str], since: int, until: int | None) -> dict[str, tuple[int, ...]]:
     """Return the losses within a time range of the flapping parts that have one of these names."""
-    asked, by_part = set(names), {}
+    asked = set(names)
+    end = math.inf if until is None else until
+    by_part = {}
     for cause in live.fabric.causes(time.time()).causes:
         part = CauseId.parse(cause.id).subject
-        losses = tuple(loss for loss in cause.losses if since <= loss and (until is None or loss <= until))
+        losses = tuple(loss for loss in cause.losses if since <= loss <= end)
         if losses and not asked.isdisjoint((cause.id, part, *cause.ports)):
             by_part[part] = losses
     return by_part
@@ -143,46 +164,77 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
     if since > now:
         return Outages(since, until or since, gaps=((since, until or since),))
     until = now if until is None else min(until, now)
-    is_narrow = bool(query.lun or query.node or query.cause or query.guest or query.id)
-    meant = await Meant.of(call.service) if is_narrow else Meant(live, RecordedNames())
-    node, lun = meant.node(query.node) if query.node else None, await _lun(call, meant, query)
-    component = Component()
-    if query.id:
-        component = Component((query.id,), frozenset([query.id]))
-    elif query.cause:
-        component = meant.component(query.cause)
+    is_narrow = any((query.lun, query.node, query.cause, query.guest, query.id))
+    meant = await _meant(call, is_narrow=is_narrow)
+    node = meant.node(query.node) if query.node else None
+    lun = await _lun(call, meant, query)
+    component = _component(meant, query)
     wanted = Wanted(
-        since,
-        until,
-        node,
-        lun,
-        query.guest,
-        component.names,
-        query.limit,
-        query.named,
+        since=since,
+        until=until,
+        node=node,
+        lun=lun,
+        guest=query.guest,
+        any_of=component.names,
+        limit=query.limit,
+        named=query.named,
         errors_since=errors_since(live),
         array_luns=component.luns,
         with_elsewhere=query.elsewhere,
     )
-    found = await recorder_of(call.service).outages(wanted)
+    recorded = await recorder_of(call.service).outages(wanted)
     slow_times = await _slow_times(call, wanted)
-    has_guests = slow_times or any(harm.guests for outage in found.outages for harm in outage.harm or ())
-    if query.guest and not has_guests and not (await live.find_guests(query.guest)).guests:
+    if query.guest and not await _is_guest_known(live, query.guest, recorded, slow_times):
         meant.unknown["guest"] = f"the cluster and these incidents have no guest {query.guest[:127]!r}"
-    changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, since)
-    windows = _windows(live, since, {*component.parts, f"node:{node}"} if is_narrow else None)
-    held = found.unseen if until >= now - 2 * HELD_SECONDS else ()
-    reboots = await _reboots(call, wanted) if node or not is_narrow else []
+    events, trouble = await _events(call, wanted, component if is_narrow else None)
     return replace(
-        await _with_alerts(call, found, now, only_theirs=is_narrow),
-        events=tuple(_until((*map(of_window, windows), *changes, *reboots), until)),
-        incidents=await incidents_in(call.service, found, wanted, now),
+        await _with_alerts(call, recorded, now, only_theirs=is_narrow),
+        events=tuple(_until(events, until)),
+        incidents=await incidents_in(call.service, recorded, wanted, now),
         slow_times=slow_times,
-        names=await lun_labels(call.service, harmed_luns(found.outages)),
-        trouble="; ".join(filter(None, (found.trouble, trouble, live.fabric.windows_trouble))) or None,
+        names=await lun_labels(call.service, harmed_luns(recorded.outages)),
+        trouble=_joined_troubles(recorded.trouble, trouble, live.fabric.windows_trouble),
         unknown=meant.unknown,
-        unseen=(*found.unseen, *_silent(live, [node] if node else ())) if until >= now else held,
+        unseen=_unseen(live, recorded, wanted, now),
     )
+
+
+def _component(meant: Meant, query: OutagesQuery) -> Component:
+    if query.id:
+        return Component((query.id,), frozenset([query.id]))
+    return meant.component(query.cause) if query.cause else Component()
+
+
+async def _is_guest_known(live: Live, guest: str, recorded: Outages, slow_times: Collection[SlowTime]) -> bool:
+    """Return whether the history of a guest names any guest, or the cluster has it now."""
+    harms = (harm for outage in recorded.outages for harm in outage.harm or ())
+    if slow_times or any(harm.guests for harm in harms):
+        return True
+    return bool((await live.find_guests(guest)).guests)
+
+
+async def _events(call: Call, wanted: Wanted, component: Component | None) -> tuple[list[Entry], str | None]:
+    """Return the windows, changes of the configuration and reboots, and why some are missing.
+
+    `component` is None for the whole cluster. A query with a filter gets only the events of its component and node.
+    """
+    live = call.service.live
+    if component is None:
+        changes, trouble = await _configured(call.service.store, wanted.since)
+        windows = _windows(live, wanted.since, None)
+        return [*map(of_window, windows), *changes, *await _reboots(call, wanted)], trouble
+    windows = _windows(live, wanted.since, {*component.parts, f"node:{wanted.node}"})
+    reboots = await _reboots(call, wanted) if wanted.node else []
+    return [*map(of_window, windows), *reboots], None
+
+
+def _unseen(live: Live, recorded: Outages, wanted: Wanted, now: int) -> tuple[str, ...]:
+    """Return why the latest faults may be missing, if the range is recent enough to have them."""
+    if wanted.until >= now:
+        return (*recorded.unseen, *_silent(live, [wanted.node] if wanted.node else ()))
+    if wanted.until >= now - 2 * HELD_SECONDS:  # the recorder can still hold changes of that time
+        return recorded.unseen
+    return ()
 
 
 async def _slow_times(call: Call, wanted: Wanted) -> tuple[SlowTime, ...]:
@@ -265,7 +317,10 @@ def recording(call: Call) -> Live:
 
 
 def _silent(live: Live, nodes: Collection[str]) -> tuple[str, ...]:
-    silent = [node for node, column in live.columns.items() if column.doubt and (not nodes or node in nodes)]
+    """Return a sentence about these nodes, or without any about all, if their reports are in doubt."""
+    silent = [node for node, column in live.columns.items() if column.doubt]
+    if nodes:
+        silent = [node for node in silent if node in nodes]
     return (Grounds.of(silent, "recent changes may be missing for").text(),) if silent else ()
 
 
@@ -298,20 +353,17 @@ async def _configured(store: Store, since: int) -> tuple[list[Entry], str | None
         changes = await revert.changes(store)
     except (StoreError, Malformed) as error:
         return [], f"changes of the configuration are missing: {error}"
-    return [
-        Entry(
-            "configuration",
-            ": ".join(
-                filter(None, (f"changed by {change.author or 'an unknown author'}", change.comment or change.summary))
-            ),
-            tag=ACTION if change.is_action else "",
-            time=change.time,
-            first=change.time,
-            nodes=(change.node,) if change.node else (),
-        )
-        for change in changes
-        if change.time >= since
-    ], None
+    entries = []
+    for change in changes:
+        if change.time < since:
+            continue
+        text = f"changed by {change.author or 'an unknown author'}"
+        if description := change.comment or change.summary:
+            text += f": {description}"
+        tag = ACTION if change.is_action else ""
+        nodes = (change.node,) if change.node else ()
+        entries.append(Entry("configuration", text, tag=tag, time=change.time, first=change.time, nodes=nodes))
+    return entries, None
 
 
 def _range(query: HistoryQuery | OutagesQuery) -> tuple[int, int | None]:

@@ -161,6 +161,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
         for kind, hit in later.hits.items():
             hits[kind] = self.hits[kind].continued(hit, later.start) if kind in self.hits else hit
         worst = min(self, later, key=lambda part: (SEVERITIES.index(part.severity), -len(part.luns), -len(part.nodes)))
+        alerting = self.alerting.continued(later.alerting) if self.alerting and later.alerting else None
         return replace(
             later,
             title=worst.title,
@@ -171,7 +172,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
             hits=hits,
             guests_unknown=self.guests_unknown | later.guests_unknown,
             muted=self.muted and later.muted,
-            alerting=self.alerting.continued(later.alerting) if self.alerting and later.alerting else None,
+            alerting=alerting,
             is_damaged=self.is_damaged or later.is_damaged,
             events=_joined_events(self.events, later.events),
         )

@@ -54,8 +54,10 @@ def _distance(failure: FailedIo, time: int) -> int:
 
 def own_events(io: FailedIo) -> list[Event]:
     """Return the events of a failure without those of earlier ones."""
-    luns, start = io.luns, io.start - _ANSWER_SECONDS
-    return [event for event in io.events if luns.intersection(event.luns) and (event.last or start) >= start]
+    luns = io.luns
+    start = io.start - _ANSWER_SECONDS
+    on_its_luns = (event for event in io.events if luns.intersection(event.luns))
+    return [event for event in on_its_luns if not event.last or event.last >= start]
 
 
 def evidence_of(node: str, event: Event, io: FailedIo) -> LogEvent:

@@ -291,11 +291,8 @@ class _Announcement(Struct, frozen=True):
 
 
 def _with_messages(outages: Iterable[Outage], record: Deliveries, now: int) -> list[_Announcement]:
-    by_alert = defaultdict[str, list[Delivery]](list)
-    for sent in sorted(record.entries, key=_due):
-        problems = (*sent.problems, *sent.aliases)
-        for name in {*sent.causes, *problems, *(name.partition(":")[0] for name in problems)}:
-            by_alert[name].append(sent)
+    """Return each outage with its messages and their best outcome."""
+    by_alert = _by_alert(record.entries)
     doubts = Deliveries(tuple(sent for sent in record.entries if sent.more), record.gaps)
     announcements = []
     for outage in outages:
@@ -308,14 +305,32 @@ def _with_messages(outages: Iterable[Outage], record: Deliveries, now: int) -> l
         else:
             own = _about(by_alert[outage.alert], outage.start, end)
         outcomes = {sent.outcome for sent in own if sent.event != "end"}
-        best = next((outcome for outcome in _BEST_FIRST if outcome in outcomes), None)
-        # a message about the store is listed only if its sender still runs when the store is back
-        is_sure = outage.alert != STORE and doubts.is_complete(outage.start, end)
-        # the clock of its sender was wrong, so the message can be about any outage
-        is_sure = is_sure and not any(sent.due > now + _OPEN_SECONDS for sent in by_alert[outage.alert][-1:])
-        is_sure = is_sure and not _has_end_without_beginning(by_alert[outage.alert], end)
-        announcements.append(_Announcement(outage, own, best or ("none" if is_sure else "not-recorded")))
+        told: Told | None = next((outcome for outcome in _BEST_FIRST if outcome in outcomes), None)
+        if told is None:
+            told = "not-recorded" if _may_lack_messages(outage, by_alert[outage.alert], doubts, end, now) else "none"
+        announcements.append(_Announcement(outage, own, told))
     return announcements
+
+
+def _by_alert(messages: Iterable[Delivery]) -> defaultdict[str, list[Delivery]]:
+    """Return the messages, the oldest first, under the id of each cause and problem, and under its code."""
+    by_alert = defaultdict[str, list[Delivery]](list)
+    for sent in sorted(messages, key=_due):
+        problems = (*sent.problems, *sent.aliases)
+        for name in {*sent.causes, *problems, *(name.partition(":")[0] for name in problems)}:
+            by_alert[name].append(sent)
+    return by_alert
+
+
+def _may_lack_messages(outage: Outage, of_alert: Sequence[Delivery], doubts: Deliveries, end: int, now: int) -> bool:
+    """Return whether a message about an outage can have been sent although the record has none."""
+    if outage.alert == STORE:
+        return True  # a message about the store is listed only if its sender still runs when the store is back
+    if not doubts.is_complete(outage.start, end):
+        return True
+    if of_alert and of_alert[-1].due > now + _OPEN_SECONDS:
+        return True  # the clock of its sender was wrong, so the message can be about any outage
+    return _has_end_without_beginning(of_alert, end)
 
 
 def _has_end_without_beginning(messages: Sequence[Delivery], end: int) -> bool:
@@ -340,7 +355,9 @@ def _superseding_announcements(announcements: Sequence[_Announcement]) -> dict[t
 
 
 def _loss(outage: Outage) -> PastHarm | None:
-    return next((harm for harm in outage.harm or () if harm.kind == "no-path" and outage.kind == "cause"), None)
+    if outage.kind != "cause":
+        return None
+    return next((harm for harm in outage.harm or () if harm.kind == "no-path"), None)
 
 
 def _takes_over(later: PastHarm, first: PastHarm) -> bool:
@@ -391,5 +408,8 @@ def _about(messages: Sequence[Delivery], start: int, end: int) -> list[Delivery]
         is_closed_later = place < len(messages) and messages[place].event != "begin"
         if is_closed_later or start - last.due <= _OPEN_SECONDS:
             own[:0] = between(last.due, last.due)
+    if not own:
+        return []
+    # an alert can end long after its problem, if that is its next message
     later = between(end + _APART_SECONDS + 1, end + _OPEN_SECONDS)
-    return own + [sent for sent in later if own and sent.event == "end" and sent.due == later[0].due]
+    return own + [sent for sent in later if sent.event == "end" and sent.due == later[0].due]

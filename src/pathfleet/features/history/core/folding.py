@@ -42,12 +42,11 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
     causes = _before_their_harm(_without_leftovers(causes), changes)
     planned = [*windows]
     spans = [(each.time - _NEAR_SECONDS, _end(each) + _NEAR_SECONDS, each) for each in causes if each.after]
-    rest = [
-        each
-        for each in changes
-        if each.kind != "cause"
-        and not any(start <= each.time <= end and _explains(cause, each) for start, end, cause in spans)
-    ]
+
+    def is_explained(change: Entry) -> bool:
+        return any(start <= change.time <= end and _explains(cause, change) for start, end, cause in spans)
+
+    rest = [change for change in changes if change.kind != "cause" and not is_explained(change)]
     # LUNs that failed or returned stay with their incident
     rest = [*_merged(filter(_is_loss_or_return, rest), _APART), *_merged(filterfalse(_is_loss_or_return, rest), 1)]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]

@@ -121,12 +121,13 @@ class Episodes:
         has_alert = problem.severity != "info" and not problem.advice
         cause = examined.cause_of(problem)
         has_window = cause is not None and cause.maintenance is not None
+        is_planned = has_window or (not has_alert and routine.is_reboot(problem, examined))
         alerting = Alerting(
             delay=delay_of(problem) if has_alert else None,
             routing=self._routing(),
             muted_since=episode.start if problem.mute else None,
             is_acknowledged=bool(problem.mute and problem.mute.accepted),
-            is_planned=has_window or (not has_alert and routine.is_reboot(problem, examined)),
+            is_planned=is_planned,
         )
         return replace(episode, alerting=alerting)
 
@@ -338,13 +339,18 @@ def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
     if users := harmed.pool_users:
         hits[problem.code] = Hit.of_parts([_part(used_luns(users), users, share)])
         guests_unknown |= harmed.everyone.nodes_with_unknown_guests
+    episode_id = problem.id
     alert = problem.code if problem.is_by_lun and not problem.mute else problem.id
+    if problem.code in OF_STORE:
+        episode_id = alert = STORE
+    # a failure of the store lasts as long as its problem, also while it hides no node and so is no cause
+    states = tuple(CauseState.of(cause, now) for cause in examined.causes if cause.id == problem.cause == STORE)
     return Episode(
-        STORE if problem.code in OF_STORE else problem.id,
+        episode_id,
         bool(problem.cause),
         problem.title,
         problem.severity,
-        STORE if problem.code in OF_STORE else alert,
+        alert,
         now,
         nodes=frozenset(problem.nodes),
         luns=frozenset(() if problem.cause else problem.luns),
@@ -352,6 +358,5 @@ def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
         guests_unknown=frozenset(guests_unknown),
         muted=problem.mute is not None,
         events=problem.events,
-        # a failure of the store lasts as long as its problem, also while it hides no node and so is no cause
-        states=tuple(CauseState.of(cause, now) for cause in examined.causes if cause.id == problem.cause == STORE),
+        states=states,
     )

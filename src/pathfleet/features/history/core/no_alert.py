@@ -41,11 +41,14 @@ class Alerting(Struct, frozen=True, rename="kebab"):
         """Return these facts together with later ones."""
         delays = [facts.delay for facts in (self, later) if facts.delay is not None]
         routings = [facts.routing for facts in (self, later) if facts.routing]
+        muted_since = None
+        if later.muted_since:
+            muted_since = self.muted_since or later.muted_since
         return replace(
             later,
             delay=min(delays, default=None),
-            routing=max(routings, key=_NARROWEST_FIRST.index) if routings else None,
-            muted_since=(self.muted_since or later.muted_since) if later.muted_since else None,
+            routing=max(routings, key=_NARROWEST_FIRST.index, default=None),
+            muted_since=muted_since,
             is_planned=self.is_planned or later.is_planned,
         )
 

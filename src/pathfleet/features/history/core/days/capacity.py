@@ -36,13 +36,15 @@ def capacities(
         allocations = _series(days, luns, attrgetter("allocated"))
         if not present and not any(size_series[-growth_days:]):
             continue
+        present_sizes = [lun.size for lun in present]
+        with_allocation = [lun for lun in present if lun.allocated is not None]
         capacity = ArrayCapacity(
             id=array,
             label=label(array),
             luns=len(present),
-            unsized=sum(lun.size is None for lun in present),
-            size=_known_sum(lun.size for lun in present) if present else 0,
-            allocatable=_known_sum(lun.size for lun in present if lun.allocated is not None),
+            unsized=present_sizes.count(None),
+            size=_known_sum(present_sizes) if present else 0,
+            allocatable=_known_sum(lun.size for lun in with_allocation),
             allocated=_known_sum(lun.allocated for lun in present),
             size_growth=_growth(size_series[-growth_days:]),
             allocated_growth=_growth(allocations[-growth_days:]),

@@ -36,16 +36,30 @@ def allocations(
     volumes = {item for item in objects if item.kind in (VOLUME, THIN_POOL)}
     allocated = _in_ranges(part for volume in volumes for part in volume.ranges)
     unknown = {wwid for volume in volumes for wwid in volume.luns if wwid not in allocated}
-    # the volumes of an offline node are those of its guests
-    running = (column for column in columns.values() if column.online is not False or not configured)
-    for node in incomplete_nodes(running):
-        unknown.update(columns[node].maps, columns[node].had)
+    unknown |= _on_incomplete_nodes(columns, has_guests=bool(configured))
     if configured:
-        for luns, inactive in _inactive(configured, columns, volumes):
-            free = {wwid: max((sizes.get(wwid) or 0) - allocated[wwid], 0) for wwid in luns}
-            for wwid in luns:
-                allocated[wwid] += min(inactive * free[wwid] // max(sum(free.values()), 1), free[wwid])
+        for luns, inactive_bytes in _inactive(configured, columns, volumes):
+            allocated.update(_spread(inactive_bytes, luns, sizes, allocated))
     return {wwid: taken for wwid, taken in allocated.items() if sizes.get(wwid) and wwid not in unknown}
+
+
+def _on_incomplete_nodes(columns: Mapping[str, Column], *, has_guests: bool) -> set[str]:
+    """Return the LUNs of the nodes that may have further volumes. `has_guests`: their configurations are known."""
+    # the volumes of an offline node are those of its guests
+    running = (column for column in columns.values() if column.online is not False or not has_guests)
+    luns = set[str]()
+    for node in incomplete_nodes(running):
+        luns.update(columns[node].maps, columns[node].had)
+    return luns
+
+
+def _spread(
+    total_bytes: int, luns: Iterable[str], sizes: Mapping[str, int | None], allocated: Counter[str]
+) -> dict[str, int]:
+    """Return the part of some bytes that each LUN gets, in proportion to its free space and at most all of that."""
+    free = {wwid: max((sizes.get(wwid) or 0) - allocated[wwid], 0) for wwid in luns}
+    all_free = max(sum(free.values()), 1)
+    return {wwid: min(total_bytes * free_bytes // all_free, free_bytes) for wwid, free_bytes in free.items()}
 
 
 def _in_ranges(ranges: Iterable[Range]) -> Counter[str]:

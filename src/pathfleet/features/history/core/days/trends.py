@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.report.notes import port_name
@@ -95,10 +95,15 @@ def trends_of(
                 )
                 worse.append(worsening)
     sizes = [row.sizes and {wwid: lun for wwid, lun in row.sizes.items() if wwid in of_luns} for row in in_order]
+    verdict: Literal["worse", "steady", "cannot-tell"] = "cannot-tell"
+    if worse:
+        verdict = "worse"
+    elif compared:
+        verdict = "steady"
     return Trends(
         start=days.start * DAY_SECONDS,
         recorded=tuple(row.recorded for row in in_order),
-        verdict="worse" if worse else "steady" if compared else "cannot-tell",
+        verdict=verdict,
         worse=tuple(sorted(worse, key=lambda item: (item.kind != "port", natural(item.label)))),
         compared=len(compared),
         not_compared=len(of_luns) + len(of_ports) - len(compared),

@@ -18,8 +18,9 @@ def actions_about(faults: Iterable[Outage], actions: Sequence[AdminAction]) -> t
         own = [action for action in actions if _has_problem(fault, action)]
         found.update(action for action in own if _is_at_its_time(fault, action))
         if fault.muted:
-            earlier = [mute for mute in own if mute.action == "muted" and mute.time < fault.start <= (mute.until or 0)]
-            found.update(earlier[-1:])
+            mutes = (action for action in own if action.action == "muted")
+            active_at_start = [mute for mute in mutes if mute.time < fault.start <= (mute.until or 0)]
+            found.update(active_at_start[-1:])
     return tuple(sorted(found, key=lambda action: action.time))
 
 

@@ -72,10 +72,7 @@ def _incident(
     remaining = next((fault for fault in others if fault.end is None and main.end is not None), None)
     further = [fault for fault in others if fault is not remaining and _adds_a_fact(fault, main)]
     shown, lesser = _shown_and_lesser(_harms(group), main)
-    named_guests = _guests(harm for same_kind in shown for harm in same_kind)
-    lesser_kinds = {harm.kind for harm in lesser}
-    # drops have the guests of their flapping fault
-    unnamed = sum(_unnamed(harm) for fault in group.faults for harm in fault.harm or () if harm.kind in lesser_kinds)
+    is_incomplete = any(member.harm is None or member.guests_unknown for member in group.members)
     return Incident(
         id=main.id,
         short_id=short_id_of(main.id),
@@ -86,8 +83,8 @@ def _incident(
         end=group.end,
         severity=main.severity,
         harm=tuple(_joined(same_kind, named, now, labels) for same_kind in shown),
-        other_guests=len(_guests(lesser) - named_guests) + unnamed,
-        is_incomplete=any(member.harm is None or member.guests_unknown for member in group.members),
+        other_guests=_count_other_guests(group, shown, lesser),
+        is_incomplete=is_incomplete,
         remaining_title=remaining.title if remaining else None,
         faults=listed((main, *others)),
         drops=listed(group.drops),
@@ -145,6 +142,16 @@ def _shown_and_lesser(harms: Iterable[PastHarm], main: Outage) -> tuple[list[lis
     return shown, lesser
 
 
+def _count_other_guests(group: Group, shown: Iterable[Iterable[PastHarm]], lesser: Sequence[PastHarm]) -> int:
+    """Return the number of guests that had only a `lesser` harm, which the incident does not show."""
+    named_guests = _guests(harm for same_kind in shown for harm in same_kind)
+    lesser_kinds = {harm.kind for harm in lesser}
+    # drops have the guests of their flapping fault
+    without_drops = (harm for fault in group.faults for harm in fault.harm or ())
+    unnamed = sum(_unnamed(harm) for harm in without_drops if harm.kind in lesser_kinds)
+    return len(_guests(lesser) - named_guests) + unnamed
+
+
 def _joined(harms: Sequence[PastHarm], named: int, now: int, labels: Mapping[str, str]) -> IncidentHarm:
     """Return one kind of harm of several faults."""
     guests = in_order(_guests(harms))
@@ -153,6 +160,9 @@ def _joined(harms: Sequence[PastHarm], named: int, now: int, labels: Mapping[str
     guest_seconds = [by_guest[name] for name in guests]
     hosts = {node for harm in harms for _, node in harm.guests}
     seconds = guest_seconds + [time for node, time in seconds_by_node(harms, now).items() if node not in hosts]
+    nodes = {node for harm in harms for node in harm.nodes}
+    lun_names = in_order(labels.get(wwid, wwid) for wwid in luns)
+    is_upper_bound = any(times.is_upper_bound for harm in harms for times in harm.intervals)
     return IncidentHarm(
         kind=harms[0].kind,
         text=harms[0].text,
@@ -160,14 +170,14 @@ def _joined(harms: Sequence[PastHarm], named: int, now: int, labels: Mapping[str
         start=min(harm.start for harm in harms),
         seconds=max(seconds, default=0),
         is_ongoing=any(harm.end is None for harm in harms),
-        nodes=tuple(in_order({node for harm in harms for node in harm.nodes})),
+        nodes=tuple(in_order(nodes)),
         guests=tuple(guests[:named]),
         guest_count=max(len(guests), *(harm.guest_count for harm in harms)),
-        lun_names=tuple(in_order(labels.get(wwid, wwid) for wwid in luns)[:named]),
+        lun_names=tuple(lun_names[:named]),
         lun_count=max(len(luns), *(harm.lun_count for harm in harms)),
         shortest_seconds=min(seconds, default=0),
         guest_seconds=tuple(guest_seconds[:named]),
-        is_upper_bound=any(times.is_upper_bound for harm in harms for times in harm.intervals),
+        is_upper_bound=is_upper_bound,
     )
 
 
