@@ -7,7 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -17,7 +17,7 @@ from pathfleet.core.view.luns.health import storage_health
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.features.lookup.core.answer import LoggedAt, NameMatches, NodeDevice
 from pathfleet.features.lookup.core.details import describe
-from pathfleet.features.lookup.core.names import read_name
+from pathfleet.features.lookup.core.names import Name, read_name
 from pathfleet.features.lookup.core.subjects import Subject, Subjects, of_storage, unknown_volume
 from pathfleet.features.lookup.core.times import time_of_line
 
@@ -62,6 +62,7 @@ async def _no_devices(_node: str, _name: str) -> Sequence[NodeDevice]:
 async def _matches(
     live: Live, text: str, ask: AskNode, *, node: str | None, here: str | None, logged: int | None = None
 ) -> NameMatches:
+    """Return the objects of the first kind that has a name: those of the cluster, users of LUNs, or devices."""
     subjects = Subjects(live.view)
     if node is None and (exact := subjects.in_cluster(text) or subjects.problems(text, time.time())):
         return await _described(exact, live)
@@ -73,25 +74,41 @@ async def _matches(
     only_node = name.node or here
     if users := subjects.users(name):
         return await _described([user for user in users if only_node in user.luns] or users, live, logged)
-
     name = subjects.with_volume_group(name)
+    matches, search = await _search_nodes(live, subjects, name, only_node, ask)
+    is_piece_enough = not (only_node or name.is_of_kernel)
+    if not matches and is_piece_enough:
+        matches = [*islice(subjects.containing(name.text), _LIMIT + 1)]
+    answer = await _described(matches, live, logged)
+    return replace(answer, asked=search.asked, silent=search.silent, unasked=search.unasked)
+
+
+class _Search(NamedTuple):
+    """The nodes that got a request, why some gave no answer, and those beyond the limit."""
+
+    asked: tuple[str, ...]
+    silent: dict[str, str]
+    unasked: tuple[str, ...]
+
+
+async def _search_nodes(
+    live: Live, subjects: Subjects, name: Name, only_node: str | None, ask: AskNode
+) -> tuple[list[Subject], _Search]:
+    """Return the ports and devices that have a name. A node gets a request unless the view has its port."""
     nodes = [only_node] if only_node else _problems_first(live)
     matches = subjects.ports(name.text, {*nodes})
     owners = subjects.owners(name)
     if name.node is None:  # a volume is active where its owner is
-        nodes = [*(owning for owner in owners for owning in owner.luns), *nodes]
+        nodes = [*(node for owner in owners for node in owner.luns), *nodes]
     answered = {port.node for port in matches}
-    nodes = [other for other in dict.fromkeys(nodes) if other not in answered and other in live.columns]
+    nodes = [node for node in dict.fromkeys(nodes) if node not in answered and node in live.columns]
     devices, silent = await _ask_nodes(ask, nodes[:_LIMIT], name.device)
-    for owning, device in devices:
-        if owning in live.columns:
-            matches += subjects.of_device(owning, device)
+    for node, device in devices:
+        if node in live.columns:  # it can have left during the requests
+            matches += subjects.of_device(node, device)
     if owners and not matches:
         matches = [unknown_volume(name.text, owners[0])]
-    if not (matches or only_node or name.is_of_kernel):
-        matches = [*islice(subjects.containing(name.text), _LIMIT + 1)]
-    answer = await _described(matches, live, logged)
-    return replace(answer, asked=tuple(nodes[:_LIMIT]), silent=silent, unasked=tuple(in_order(nodes[_LIMIT:])))
+    return matches, _Search(tuple(nodes[:_LIMIT]), silent, tuple(in_order(nodes[_LIMIT:])))
 
 
 def _problems_first(live: Live) -> list[str]:

@@ -126,7 +126,9 @@ def leading(sources: Iterable[Source], *, only_unusual: bool) -> tuple[LoadShare
     """Return the few sources that cause most of the load, or none if it is spread over many."""
     by_depth = sorted(sources, key=lambda source: source.depth, reverse=True)
     total = sum(source.depth for source in by_depth)
-    candidates = [source for source in by_depth if source.depth and (source.is_unusual or not only_unusual)]
+    candidates = [source for source in by_depth if source.depth]
+    if only_unusual:
+        candidates = [source for source in candidates if source.is_unusual]
     shares: list[LoadShare] = []
     for source in candidates[:_NAMED]:
         rates = round(source.flow.iops, 2), round(source.flow.bytes)

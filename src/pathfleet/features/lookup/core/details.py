@@ -96,13 +96,14 @@ def _lun(wwid: str, node: str | None, view: View, now: float) -> MatchLun:
     if node is not None and node not in lun.nodes:
         return MatchLun(wwid, lun.label, State.UNKNOWN)
     cells = {node: lun.nodes[node]} if node else lun.nodes
+    flags = {flag for cell in cells.values() for flag in cell.flags}
     failures = marked_failures(view.matrix.columns, view.files.mutes, now)
     return MatchLun(
         wwid,
         lun.label,
         cells[node].state if node else lun.cluster_state,
-        size_zero=any(SIZE_ZERO in cell.flags for cell in cells.values()),
-        stalled=any(STALLED in cell.flags for cell in cells.values()),
+        size_zero=SIZE_ZERO in flags,
+        stalled=STALLED in flags,
         io_errors=any(wwid in failure.luns for name, failure in failures.items() if name in cells),
     )
 

@@ -49,10 +49,10 @@ class Scope(Struct, frozen=True):
         """Return by node the names of the guests that run on its LUNs now, and the nodes that may have more."""
         nodes = {node for node in columns if self.nodes is None or node in self.nodes}
         reports = active_users(columns[node] for node in nodes)
-        names = {
-            node: frozenset(user.name for user in report.users if user.kind == GUEST and self._has(user.luns))
-            for node, report in reports.items()
-        }
+        names = {}
+        for node, report in reports.items():
+            guests = (user for user in report.users if user.kind == GUEST)
+            names[node] = frozenset(guest.name for guest in guests if self._has(guest.luns))
         unknown = nodes.difference(reports).union(incomplete(nodes, reports))
         return names, tuple(in_order(unknown))
 
