@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
+from itertools import filterfalse
+from operator import attrgetter
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -11,6 +13,7 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems.examined import Captured
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.captures import apart
 from pathfleet.core.fabric.answers.components import FabricDocument
@@ -42,8 +45,6 @@ from pathfleet.features.audit.sysfs.lost_ports import LostPorts
 
 Result = Literal["healthy", "warning", "error", "unknown"]
 
-#: A known problem comes before an unknown state.
-_RESULTS: Final[dict[str, Result]] = {"CRITICAL": "error", "WARNING": "warning", "UNKNOWN": "unknown"}
 #: Each capture is judged as of its own time, so all values get the same one. No result has it.
 _NOW: Final = 1_000_000_000
 
@@ -139,6 +140,18 @@ def _needing(lack: str) -> tuple[str, ...]:
     return tuple(rule.code for rule in RULES if not {*rule.needs}.isdisjoint(NEEDS.get(lack, ())))
 
 
+def _result(findings: Iterable[Problem], nodes: Iterable[NodeRow]) -> Result:
+    """Return the verdict of an audit. A known problem comes before an unknown state."""
+    states = {finding.plugin for finding in findings}
+    if "CRITICAL" in states:
+        return "error"
+    if "WARNING" in states:
+        return "warning"
+    if "UNKNOWN" in states or not all(node.maps_known for node in nodes):
+        return "unknown"
+    return "healthy"
+
+
 def _as_judged(capture: Capture) -> Capture:
     """Return a capture as the rules get it. A log alone is explained, and gives no verdict."""
     return replace(capture, log=None) if capture.trouble_kind == ONLY_LOG else capture
@@ -148,46 +161,54 @@ class Audited:
     """Captures in one view. The `earlier` ones of the same nodes are what an agent would remember."""
 
     def __init__(self, captures: Sequence[Capture], earlier: Sequence[Capture] = ()) -> None:
-        self._new, self._old = ({each.node: each for each in of} for of in (captures, earlier))
+        self._new = {capture.node: capture for capture in captures}
+        self._old = {capture.node: capture for capture in earlier}
         self._peers = replay.PeerFacts((*captures, *earlier))
+        self._all = self._stand_ins() | self._new
+        self._unread = [node for node, capture in self._all.items() if capture.trouble]
+        #: The unknown LUNs of each node whose trouble leaves a part of its capture readable.
+        self._doubts = {}
+        values = {}
+        for node, capture in self._all.items():
+            values[node] = replay.values(_as_judged(capture), self._peers, self._old.get(node), _NOW)
+            if capture.trouble and not capture.unread:
+                self._doubts[node] = replay.in_doubt(capture, self._old.get(node))
+        lost = LostPorts(captures)
+        captured = {node: self._for_rules(node, lost) for node in self._old | self._all}
+        self._apart = apart(captured)
+        causes = (cause for capture in captures for cause in scsi.causes(capture))
+        self.view = _Captured(values, captured, causes, self._times())
+
+    def _stand_ins(self) -> dict[str, Capture]:
+        """Return an unknown capture for each node that was read earlier. It counts unless the node has a new one."""
         why = "only the earlier captures have it"
         if self._new.keys() - self._old.keys():
             why += "; if it has another name now, give both files the same name, in two directories"
-        self._all = {
-            node: Capture(node, "unreadable", trouble=why) for node, old in self._old.items() if not old.unread
-        } | self._new
-        values = {
-            node: replay.values(_as_judged(each), self._peers, self._old.get(node), _NOW)
-            for node, each in self._all.items()
-        }
-        self._unread = {node: each.trouble for node, each in self._all.items() if each.trouble}
-        doubts = {node: replay.in_doubt(each, self._old.get(node)) for node, each in self._all.items()}
-        self._doubts = {node: of for node, of in doubts.items() if node in self._unread and not self._all[node].unread}
-        lost = LostPorts(captures)
-        told = {
-            node: Captured(
-                each.time if each.is_known else None,
-                each.trouble,
-                self._old[node].trouble if node in self._old else None,
-                tuple(lost.of(each)) if node in self._new else (),
-                self._unknown_luns(node),
-                {code: partial(evidence, each) for code, evidence in scsi.EVIDENCE.items()},
-                scsi.on_one_host(each),
-                scsi.maybe_connected(each),
-                each.trouble_kind,
-                users=users_in(each).users,
-                on_one_adapter=frozenset(scsi.on_one_adapter(each)),
-                passing_check=scsi.passing_check(each),
-                offline=scsi.offline(each),
-                often_failed=tuple(often_failed(each)),
-                unjudged=unjudged_harm(each),
-            )
-            for node, each in (self._old | self._all).items()
-        }
-        told |= {node: Captured(earlier_trouble=told[node].earlier_trouble) for node in told.keys() - self._all.keys()}
-        self._apart = apart(told)
-        causes = (cause for each in captures for cause in scsi.causes(each))
-        self.view = _Captured(values, told, causes, self._times())
+        return {node: Capture(node, "unreadable", trouble=why) for node, old in self._old.items() if not old.unread}
+
+    def _for_rules(self, node: str, lost: LostPorts) -> Captured:
+        """Return the facts of a node that only a capture has, and no agent publishes."""
+        earlier_trouble = self._old[node].trouble if node in self._old else None
+        if node not in self._all:
+            return Captured(earlier_trouble=earlier_trouble)
+        capture = self._all[node]
+        return Captured(
+            time=capture.time if capture.is_known else None,
+            trouble=capture.trouble,
+            earlier_trouble=earlier_trouble,
+            lost=tuple(lost.of(capture)) if node in self._new else (),
+            doubts=self._unknown_luns(node),
+            evidence={code: partial(evidence, capture) for code, evidence in scsi.EVIDENCE.items()},
+            on_one_host=scsi.on_one_host(capture),
+            maybe_connected=scsi.maybe_connected(capture),
+            trouble_kind=capture.trouble_kind,
+            users=users_in(capture).users,
+            on_one_adapter=frozenset(scsi.on_one_adapter(capture)),
+            passing_check=scsi.passing_check(capture),
+            offline=scsi.offline(capture),
+            often_failed=tuple(often_failed(capture)),
+            unjudged=unjudged_harm(capture),
+        )
 
     def _unknown_luns(self, node: str) -> dict[str, tuple[str, str]] | None:
         if node not in self._doubts:
@@ -197,34 +218,35 @@ class Audited:
     def document(self, parts: Sequence[str] = ()) -> Audit:
         """Return the result, with the impact of taking out these parts. Raises NotFound."""
         status = self.view.status(_NOW)
-        silent = {f"{kind}:{node}" for node in self._unread for kind in ("report", "daemon")}
-        found = problems.of_audit(status, self._all)
-        words = {each.plugin for each in found} | {"UNKNOWN" for row in status.nodes if not row.maps_known}
-        impact = None
-        if parts:
-            impact = judged(self.view.fabric.summed_up(self._impact(parts)), self.view, _NOW)
+        of_unread_nodes = {f"{kind}:{node}" for node in self._unread for kind in ("report", "daemon")}
+        causes = tuple(cause for cause in status.causes if cause.id not in of_unread_nodes)
+        findings = problems.of_audit(status, self._all)
+        impact = judged(self.view.fabric.summed_up(self._impact(parts)), self.view, _NOW) if parts else None
+        origins = tuple(Origin(node, self._all[node].kind, self._all[node].time) for node in in_order(self._all))
+        is_advice = attrgetter("advice")
         return Audit(
-            [self._lun(each) for each in status.luns] if self._doubts else status.luns,
-            [self._row(row) for row in status.nodes],
+            [*map(self._lun, status.luns)] if self._doubts else status.luns,
+            [*map(self._row, status.nodes)],
             status.warnings,
-            tuple(cause for cause in status.causes if cause.id not in silent),
-            problems=tuple(each for each in found if not each.advice),
-            advice=tuple(each for each in found if each.advice),
+            causes,
+            problems=tuple(filterfalse(is_advice, findings)),
+            advice=tuple(filter(is_advice, findings)),
             unexamined=status.unexamined,
             harm=status.harm,
             impacts=status.impacts,
-            result=next((result for word, result in _RESULTS.items() if word in words), "healthy"),
-            captures=tuple(Origin(node, self._all[node].kind, self._all[node].time) for node in in_order(self._all)),
-            not_examined=tuple(
-                NotExamined(what, nodes, command, _needing(key), key)
-                for key, (what, command) in LACKS.items()
-                if (nodes := self._lacking(key))
-            ),
+            result=_result(findings, status.nodes),
+            captures=origins,
+            not_examined=tuple(self._not_examined()),
             fabric=self.view.fabric.document(),
             changes=differences(self._old, self._new, self._peers) if self._old else None,
             impact=impact,
-            logs=explained_logs(self._all, found),
+            logs=explained_logs(self._all, findings),
         )
+
+    def _not_examined(self) -> Iterator[NotExamined]:
+        for key, (what, command) in LACKS.items():
+            if nodes := self._lacking(key):
+                yield NotExamined(what, nodes, command, _needing(key), key)
 
     def _lacking(self, *keys: str) -> tuple[str, ...]:
         lacks = {node: facts.lacks_of(each) for node, each in self._all.items() if not each.unread}

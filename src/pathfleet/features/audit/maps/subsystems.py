@@ -92,6 +92,10 @@ class _Listed(Struct):
         others = (each.transport == "pcie" or _is_discovery_port(each) for each in self.of.paths)
         return not is_discovery and not (self.of.paths and all(others))
 
+    @property
+    def is_local(self) -> bool:
+        return any(controller.transport == "pcie" for controller in self.of.paths)
+
 
 def _is_discovery_port(path: _Path) -> bool:
     """Return whether a controller is at the port for discovery. Only one with a namespace has an ANA state."""
@@ -100,30 +104,36 @@ def _is_discovery_port(path: _Path) -> bool:
 
 def add_list(output: Output, tree: Tree, mapped: Collection[str]) -> None:
     """Add the output of `nvme list-subsys`. `mapped` has the path devices of maps. Raises CannotTell or Doubted."""
-    if output.text.count("\n") + output.text.count("{") + output.text.count("nvme") // 2 > OBJECTS_LIMIT:
-        raise CannotTell(f"the list of NVMe subsystems has more than {OBJECTS_LIMIT} lines, which is the limit")
+    subsystems, doubts = _parse(output)
     under_maps = {device.rpartition("n")[0] for device in mapped if device.startswith("nvme")}
-    is_json = '"Subsystems"' in output.text or (
-        output.text.lstrip().startswith(("{", "[")) and not START.search(output.text)
-    )
-    listed, doubts = (_json(output), []) if is_json else _text(Pasted(output))
     states = dict[str, str]()
     # for one device, some releases of nvme-cli list the other subsystems without their controllers
-    is_complete = sum(bool(each.of.paths) for each in listed) > 1
-    for each in listed:
-        if is_complete and not (each.of.paths or each.doubt or each is listed[-1]):
-            tree.lost += [each.of.nqn] * each.is_storage
+    is_complete = sum(bool(listed.of.paths) for listed in subsystems) > 1
+    for listed in subsystems:
+        may_be_cut = listed.doubt or listed is subsystems[-1]
+        if is_complete and not listed.of.paths and not may_be_cut:
+            if listed.is_storage:
+                tree.lost.append(listed.of.nqn)
             continue
-        has_paths = any(path.name in under_maps or _has_namespaces(path.name, tree) for path in each.of.paths)
-        why = each.doubt or _flaw(each, states)
-        if why and each.is_storage and not has_paths:
-            doubts.append(Doubt(why, WHOLE + each.of.nqn, native=True))
-        elif why and (each.is_storage or each.doubt):
-            doubts.append(Doubt(why))
-        elif each.is_storage or any(path.transport == "pcie" for path in each.of.paths):
-            _add(each, tree, has_paths=has_paths)
+        has_paths = any(_has_namespaces(path.name, under_maps, tree) for path in listed.of.paths)
+        why = listed.doubt or _flaw(listed, states)
+        if why and (listed.is_storage or listed.doubt):
+            has_own_row = listed.is_storage and not has_paths
+            doubts.append(Doubt(why, WHOLE + listed.of.nqn, native=True) if has_own_row else Doubt(why))
+        elif listed.is_storage or listed.is_local:
+            _add(listed, tree, has_paths=has_paths)
     if doubts:
         raise Doubted(doubts)
+
+
+def _parse(output: Output) -> tuple[list[_Listed], list[Doubt]]:
+    """Return the subsystems in text or JSON, and why further ones may be missing. Raises CannotTell."""
+    text = output.text
+    if text.count("\n") + text.count("{") + text.count("nvme") // 2 > OBJECTS_LIMIT:
+        raise CannotTell(f"the list of NVMe subsystems has more than {OBJECTS_LIMIT} lines, which is the limit")
+    if '"Subsystems"' in text or (text.lstrip().startswith(("{", "[")) and not START.search(text)):
+        return _json(output), []
+    return _text(Pasted(output))
 
 
 def _flaw(listed: _Listed, states: dict[str, str]) -> str | None:
@@ -142,27 +152,38 @@ def _flaw(listed: _Listed, states: dict[str, str]) -> str | None:
 
 
 def _add(listed: _Listed, tree: Tree, *, has_paths: bool) -> None:
+    """Add the controllers of a subsystem, and one namespace that stands for it unless its own are known."""
+    controllers = listed.of.paths
     # a disk has the number of its subsystem, or without the kernel's multipath that of its controller
-    names = listed.of.name.replace("-subsys", ""), *(path.name for path in listed.of.paths)
+    names = listed.of.name.replace("-subsys", ""), *(path.name for path in controllers)
     row = next(filter(None, map((tree.nvme_rows or {}).get, names)), "")
-    is_idle = all(path.state == nvme.LIVE and not path.ana for path in listed.of.paths)
-    if is_empty := tree.nvme_rows is not None and listed.is_storage and is_idle and not (row or has_paths):
+    model = nvme.CEPH if nvme.CEPH in row else ""
+    for path in controllers:
+        directory = f"class/nvme/{path.name}"
+        tree.write(directory, state=path.state, transport=path.transport, address=path.address.replace(" ", ","))
+        tree.write(directory, subsysnqn=listed.of.nqn, hostnqn=listed.host, model=model)
+    if has_paths:
+        return
+    has_no_disk = tree.nvme_rows is not None and not row
+    is_idle = all(path.state == nvme.LIVE and not path.ana for path in controllers)
+    if listed.is_storage and has_no_disk and is_idle:
         tree.empty.add(listed.of.nqn)
-    # each namespace of Ceph has its own gateway, so a further one that is served adds nothing
-    is_served = nvme.CEPH in row and any(
-        path.ana in nvme.SERVING and path.state == nvme.LIVE for path in listed.of.paths
-    )
-    for path in listed.of.paths:
-        directory, address = f"class/nvme/{path.name}", path.address.replace(" ", ",")
-        tree.write(directory, state=path.state, transport=path.transport, address=address)
-        tree.write(directory, subsysnqn=listed.of.nqn, hostnqn=listed.host, model=nvme.CEPH * (nvme.CEPH in row))
-        device = f"{directory}/{names[0]}c{path.name[4:]}n0"
-        # of the lists for several namespaces, the worst state counts
+    else:
+        _add_stand_in(listed.of, names[0], tree, is_ceph=bool(model))
+
+
+def _add_stand_in(subsystem: _Subsystem, disk: str, tree: Tree, *, is_ceph: bool) -> None:
+    """Add the namespace number 0, with the ANA state of each controller."""
+    is_served = any(path.ana in nvme.SERVING and path.state == nvme.LIVE for path in subsystem.paths)
+    without_state = "" if any(path.ana for path in subsystem.paths[:64]) else nvme.NO_ANA
+    for path in subsystem.paths:
+        device = f"class/nvme/{path.name}/{disk}c{path.name[4:]}n0"
         before = tree.text(f"{device}/ana_state")
-        if not (has_paths or is_empty or before in nvme.REFUSING or (is_served and before == "optimized")):
-            tree.write(device, wwid=WHOLE + listed.of.nqn, ana_state=path.ana or before or "")
-            if not (path.ana or before or any(each.ana for each in listed.of.paths[:64])):
-                tree.write(device, ana_state=nvme.NO_ANA)
+        if before in nvme.REFUSING:
+            continue  # of the lists for several namespaces, the worst state counts
+        if is_ceph and is_served and before == "optimized":
+            continue  # each namespace of Ceph has its own gateway, so a further one that is served adds nothing
+        tree.write(device, wwid=WHOLE + subsystem.nqn, ana_state=path.ana or before or without_state)
 
 
 def with_lost(capture: Capture, tree: Tree) -> Capture:
@@ -182,7 +203,10 @@ def lacks_ana(namespace: nvme.Namespace) -> bool:
     return any(nvme.is_unknown(path) or (is_whole and path.chk_st == nvme.NO_ANA) for path in paths(namespace))
 
 
-def _has_namespaces(controller: str, tree: Tree) -> bool:
+def _has_namespaces(controller: str, under_maps: Collection[str], tree: Tree) -> bool:
+    """Return whether a map or another output already shows the namespaces of a controller."""
+    if controller in under_maps:
+        return True
     return any(re.fullmatch(r"nvme\w+n[1-9][0-9]*", name) for name in tree.names(f"class/nvme/{controller}") or ())
 
 

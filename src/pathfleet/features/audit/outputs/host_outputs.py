@@ -112,34 +112,51 @@ def _of_result(host: str, value: object, *, has_failed: bool) -> Answer:
 
 
 def _of_ansible(output: Output, _: Command, budget: Budget) -> Iterator[Answer]:
-    task, asked = 0, Counter[str]()
+    """Yield the answers of Ansible. A round is a task of a playbook, or one more answer of a host without one."""
+    tasks = 0
+    answers = Counter[str]()
     for head, body in pieces(output, _ANSIBLE):
-        host = head and (head["host"] or head["target"] or head["listed"] or head["unmatched"])
+        host = head and next(filter(None, head.group("host", "target", "listed", "unmatched")), None)
         if not (head and host):
-            task += bool(head and head["task"])
+            tasks += bool(head and head["task"])
             yield Answer(None, body)
             continue
         budget.spend()
         state = (head["state"] or head["verb"] or "").lower()
         has_failed = state in ("failed", "unreachable", "fatal")
         if head["value"] or head["result"]:
-            value = ansible.value_of(body.text)
-            answer = _of_result(host, value, has_failed=has_failed)
-            if value is None:
-                answer = replace(answer, failure="the result is cut off or damaged")
+            answer = _from_json(host, body, has_failed=has_failed)
         elif head["plain"]:
-            plain = replace(body, text=_GLUED.sub("\\1\n", body.text))
-            why = _last_line(plain).removesuffix("non-zero return code") or f"exit code {head['code'] or '?'}"
-            answer = Answer(host, plain, why if has_failed else "")
+            answer = _from_lines(host, body, head["code"], has_failed=has_failed)
         else:
-            printed, _mark, errors = (
-                (head["line"] or "").replace("\\r", "").replace("\\n", "\n").partition(" (stderr) ")
-            )
-            failure = (head["why"] or errors or state) if has_failed else head["unmatched"] and "no host has this name"
-            answer = Answer(host, Output(f"{printed}\n{errors}\n", _OWN), failure or "")
+            answer = _from_one_line(host, head, state if has_failed else "")
             yield Answer(None, body)
-        asked[host] += bool(head["host"]) and not (has_failed and head["value"] and asked[host])
-        yield replace(answer, round=task + asked[host] if state not in ("", "skipped", "skipping") else -1)
+        fails_last_answer = has_failed and head["value"] and answers[host]
+        if head["host"] and not fails_last_answer:
+            answers[host] += 1
+        has_run = state not in ("", "skipped", "skipping")
+        yield replace(answer, round=tasks + answers[host] if has_run else -1)
+
+
+def _from_json(host: str, body: Output, *, has_failed: bool) -> Answer:
+    value = ansible.value_of(body.text)
+    answer = _of_result(host, value, has_failed=has_failed)
+    return replace(answer, failure="the result is cut off or damaged") if value is None else answer
+
+
+def _from_lines(host: str, body: Output, code: str | None, *, has_failed: bool) -> Answer:
+    plain = replace(body, text=_GLUED.sub("\\1\n", body.text))
+    why = _last_line(plain).removesuffix("non-zero return code") or f"exit code {code or '?'}"
+    return Answer(host, plain, why if has_failed else "")
+
+
+def _from_one_line(host: str, head: re.Match[str], failed_state: str) -> Answer:
+    """Return the answer in a line of `ansible -o`, or an empty one for a line that only names a host."""
+    printed, _, errors = (head["line"] or "").replace("\\r", "").replace("\\n", "\n").partition(" (stderr) ")
+    output = Output(f"{printed}\n{errors}\n", _OWN)
+    if failed_state:
+        return Answer(host, output, head["why"] or errors or failed_state)
+    return Answer(host, output, "no host has this name" if head["unmatched"] else "")
 
 
 def _of_pssh(output: Output, _: Command, budget: Budget) -> Iterator[Answer]:

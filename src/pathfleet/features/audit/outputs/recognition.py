@@ -129,20 +129,35 @@ def _documents(output: Output, name: str) -> tuple[list[Capture], Output]:
 
 def _spans(text: str) -> Iterator[tuple[re.Match[str], re.Match[str], int]]:
     """Yield the first and the last mark of each document, and where the next one begins."""
-    first = last = None
-    seen, host = set[str](), None
+    first: re.Match[str] | None = None
+    last: re.Match[str] | None = None
+    host: str | None = None
+    titles = set[str]()
     for mark in _MARK.finditer(text):
-        if mark["script"] and not (mark["first"] or _is_end(mark) or (last and last["script"])):
-            continue  # a comment
+        if _is_comment(mark, last):
+            continue
         title = mark["title"] or mark[0][1:]
-        is_new = mark["first"] or title in seen or (host and mark["host"] not in (None, host))
-        if first and last and (is_new or mark.lastgroup != first.lastgroup or _is_end(last)):
+        is_other_host = host and mark["host"] not in (None, host)
+        is_new = mark["first"] or title in titles or is_other_host
+        is_over = last and (_is_end(last) or mark.lastgroup != last.lastgroup)
+        if first and last and (is_new or is_over):
             yield first, last, mark.start()
-            first, seen, host = None, set(), None
-        first, last, host = first or mark, mark, host or mark["host"]
-        seen |= {title} if _ONCE.match(title) else set()
+            first = host = None
+            titles.clear()
+        first = first or mark
+        last = mark
+        host = host or mark["host"]
+        if _ONCE.match(title):
+            titles.add(title)
     if first and last:
         yield first, last, len(text)
+
+
+def _is_comment(mark: re.Match[str], last: re.Match[str] | None) -> bool:
+    """Return whether a line only looks like a section of the script: it is no start or end, and follows no section."""
+    if not mark["script"] or mark["first"] or _is_end(mark):
+        return False
+    return not (last and last["script"])
 
 
 def _is_end(mark: re.Match[str]) -> bool:

@@ -85,8 +85,25 @@ def capture_of(
 
     `status` has the kernel's paths of the maps. `reader` gives the connections, if sysfs does not have them.
     """
-    is_silent, maps = outputs.daemon == Daemon.NOT_RESPONDING, outputs.maps or ()
+    is_silent = outputs.daemon == Daemon.NOT_RESPONDING
+    maps = outputs.maps or ()
+    capture = Capture(
+        facts.node,
+        "node",
+        facts.time,
+        trouble=outputs.reason if is_silent else None,
+        lacks=_lacks(facts, sysfs, outputs),
+        daemon=Daemon.RUNNING if is_silent else Daemon(outputs.daemon),
+        release=outputs.version,
+        maps=maps,
+        settings=effective.of_maps(maps, outputs.effective or ""),
+    )
+    return with_facts(with_kernel(capture, sysfs, status, outputs.mounts, reader, at_start=at_start), facts)
+
+
+def _lacks(facts: NodeFacts, sysfs: Sysfs, outputs: Outputs) -> tuple[str, ...]:
     unread = {gap.kind for gap in facts.unexamined}
+    has_answers = any(disk.answered for disk in facts.disks or ())
     lacks = {
         "settings": outputs.maps is not None and not outputs.effective,
         **dict.fromkeys(("sizes", "links", "disks", "nvme"), sysfs.names("block") is None),
@@ -94,17 +111,6 @@ def capture_of(
         "lvm": Unread.LVM in unread,
         "zfs": Unread.ZFS in unread,
         "files": Unread.CONFIGURATION in unread or Unread.STATE_FILE in unread,
-        "answers": maps and not any(disk.answered for disk in facts.disks or ()),
+        "answers": outputs.maps and not has_answers,
     }
-    capture = Capture(
-        facts.node,
-        "node",
-        facts.time,
-        trouble=outputs.reason if is_silent else None,
-        lacks=tuple(key for key, does in lacks.items() if does),
-        daemon=Daemon.RUNNING if is_silent else Daemon(outputs.daemon),
-        release=outputs.version,
-        maps=maps,
-        settings=effective.of_maps(maps, outputs.effective or ""),
-    )
-    return with_facts(with_kernel(capture, sysfs, status, outputs.mounts, reader, at_start=at_start), facts)
+    return tuple(key for key, applies in lacks.items() if applies)

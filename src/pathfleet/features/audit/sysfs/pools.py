@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
 
-from pathfleet.features.audit.bundle.model import BySubject, Capture, paths
+from pathfleet.features.audit.bundle.model import BySubject, Capture, Output
 from pathfleet.features.audit.maps.repeated_listings import Listed
 from pathfleet.features.audit.sysfs.tree import Tree
 from pathfleet.features.audit.sysfs.volumes import SCSI_DISK, columns_of, directory_of, lines_of
@@ -38,28 +38,47 @@ def add_pools(outputs: BySubject, capture: Capture, tree: Tree) -> bool:
 
 
 def _add_status(outputs: BySubject, capture: Capture, tree: Tree) -> bool:
+    """Add the pools in `zpool status`. Return whether it is complete, and each of its devices is recognized."""
+    find_device = _device_finder(outputs, capture, tree)
+    mapped = capture.path_devices
+    map_names = tuple(map_.name for map_ in capture.maps)
+    pool = ""
+    has_end = has_unknown_device = False
+    for line in lines_of(outputs, "zpool"):
+        if line.startswith("pool: "):
+            pool = line.removeprefix("pool: ")
+            has_end = False
+        elif line.startswith(("errors: ", "no pools available")):
+            has_end = True
+        elif (vdev := _VDEV.match(line)) and (name := vdev[1]) != pool:
+            device = find_device(name)
+            disk = SCSI_DISK.fullmatch(device or name)
+            is_recognized = disk or device or _OTHER.fullmatch(name) or name.startswith(map_names)
+            if not (pool and is_recognized):
+                has_unknown_device = True
+            elif disk and disk[1] not in mapped:  # ZFS and a map exclude each other
+                tree.write(f"{POOLS}/{pool}", state="")
+                _add_device(tree, disk, {"FSTYPE": "zfs_member", "LABEL": pool}, "0 0 0 0 1 0 1")
+    return has_end and not has_unknown_device and not any(map(_names_pool, outputs["zpool"]))
+
+
+def _names_pool(output: Output) -> bool:
+    """Return whether the command has the name of a pool, so that it leaves out the others."""
+    return isinstance(output, Listed) and not re.search(r" (?:status|-\w+)$", output.command)
+
+
+def _device_finder(outputs: BySubject, capture: Capture, tree: Tree) -> Callable[[str], str | None]:
+    """Return a function that gives the kernel's name for a link of udev, or for a name that has a WWID."""
     rows = (line.split(" ") for line in lines_of(outputs, "links"))
     links = {row[-3].rpartition("/")[2]: row[-1].rpartition("/")[2] for row in rows if row[2:] and row[-2] == "->"}
     disks = {wwid[1:]: disk for disk, wwid in sorted(tree.wwids.items(), reverse=True)}
     disks |= {map_.uuid[1:]: map_.sysfs for map_ in capture.maps}
-    mapped, maps = {path.dev for path in paths(*capture.maps)}, tuple(map_.name for map_ in capture.maps)
-    pool, is_whole, are_known = "", False, True
-    for line in lines_of(outputs, "zpool"):
-        if line.startswith("pool: "):
-            pool, is_whole = line.removeprefix("pool: "), False
-        elif line.startswith(("errors: ", "no pools available")):
-            is_whole = True
-        elif (vdev := _VDEV.match(line)) and vdev[1] != pool:
-            by_wwid = _BY_WWID.fullmatch(name := vdev[1])
-            device = links.get(name) or (disks.get(by_wwid[1]) if by_wwid else None)
-            if not (pool and (disk := SCSI_DISK.fullmatch(device or name))):
-                are_known &= bool(pool and (device or _OTHER.fullmatch(name) or name.startswith(maps)))
-            elif disk[1] not in mapped:  # ZFS and a map exclude each other
-                tree.write(f"{POOLS}/{pool}", state="")
-                _add_device(tree, disk, {"FSTYPE": "zfs_member", "LABEL": pool}, "0 0 0 0 1 0 1")
-    # with the name of a pool, the command leaves out the others
-    commands = (output.command for output in outputs["zpool"] if isinstance(output, Listed))
-    return is_whole and are_known and all(re.search(r" (?:status|-\w+)$", command) for command in commands)
+
+    def find(name: str) -> str | None:
+        by_wwid = _BY_WWID.fullmatch(name)
+        return links.get(name) or (disks.get(by_wwid[1]) if by_wwid else None)
+
+    return find
 
 
 def _add_device(tree: Tree, disk: re.Match[str], row: Mapping[str, str], stat: str) -> None:
