@@ -13,6 +13,7 @@ from pathfleet.api.client import relay
 from pathfleet.cluster.alerts import sender
 from pathfleet.cluster.view import holders, scaled_live
 from pathfleet.cluster.view.scaled_live import Pace
+from pathfleet.features.history import tasks as history_tasks
 from pathfleet.features.history.agent import recorder
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.clock import Clock
@@ -105,7 +106,7 @@ async def large_cluster(tmp_path, monkeypatch):
         sender: {"STEP_SECONDS": 0.2},
         loop: {"POLL_SECONDS": 0.5},
         relay: {"AVOID_SECONDS": 0},
-        member: {"Recorder": partial(recorder.Recorder, gather_seconds=0, quiet_seconds=0.2)},
+        history_tasks: {"Recorder": partial(recorder.Recorder, gather_seconds=0, quiet_seconds=0.2)},
     }.items():
         for name, value in values.items():
             monkeypatch.setattr(module, name, value)

@@ -27,6 +27,7 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.storage import messages, tasks
 from pathfleet.errors import PathfleetError, Unreachable
+from pathfleet.features.history.api.other_nodes import recording_peers
 from pathfleet.store import File
 from pathfleet.system.process import certificates
 from tests.api.site import LUN1, LUN2, SECRET, Site, Speech, answer, info, site
@@ -353,10 +354,12 @@ async def test_a_slow_node_is_not_silent(identities: list[Identity]) -> None:
     assert said["examined"] == ["a", "b"]
 
 
-async def test_a_node_that_rejects_filters_is_asked_without_them(identities: list[Identity]) -> None:
+async def test_the_history_of_an_outdated_node_is_not_copied(identities: list[Identity], monkeypatch) -> None:
+    monkeypatch.setattr("pathfleet.api.view.matrix.__version__", "0.7.0")
     async with asked_of_a_for_b(identities[0]) as here:
-        maps = await here.service.peers.ask("b", ("nodes", "b", "disks", "multipath"), list[Any], filters={"new": 1})
-    assert [row["wwid"] for row in maps] == [LUN2]
+        sources = recording_peers(here.service.live, here.service.peers, "a", None)
+        with pytest.raises(Unreachable, match="too old"):
+            await sources["b"](0)
 
 
 async def test_a_node_that_has_not_read_the_new_secret_is_unreachable(identities: list[Identity]) -> None:

@@ -1,15 +1,9 @@
 from __future__ import annotations
 
-import pytest
-
-from pathfleet.api.client.client import Client
 from pathfleet.api.client.forward import Peers
-from pathfleet.cli.client import peers
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.facts.node_facts import Disk, Holder
-from pathfleet.errors import PathfleetError
-from pathfleet.settings import Settings
 from tests.api.site import Speech, info, site
 from tests.fakes import Memory
 
@@ -61,14 +55,3 @@ async def test_a_new_lun_needs_no_details_of_disks(monkeypatch):
             reply = await a.client.post("/cluster/multipath/wwid", json=body, headers=a.headers(Role.ADMIN))
     assert "`nodes` is set to b" in reply.text
     assert sent == [Disk("sdb", LUN)]
-
-
-@pytest.mark.parametrize("brief", [True, False])
-async def test_a_command_gets_all_disks_from_an_agent_that_rejects_a_shorter_list(monkeypatch, brief):
-    def get(_client, _path, _kind, query):
-        if query:
-            raise PathfleetError("brief: unknown parameter")
-        return (Disk("sdb", LUN),)
-
-    monkeypatch.setattr(Client, "get", get)
-    assert await peers.ClusterNodes(Settings(node="a")).disks("b", brief=brief) == (Disk("sdb", LUN),)

@@ -6,9 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.api.client.forward import Peers
-from pathfleet.api.server import parameters
 from pathfleet.core.report import users
-from pathfleet.errors import BadRequest, CannotTell
+from pathfleet.errors import CannotTell
 from pathfleet.features.load.api import operations
 from pathfleet.lab.fabric.faults import inflict
 from tests.cli.commands import run_beside
@@ -120,15 +119,5 @@ async def test_nodes_send_only_the_luns_and_paths_that_are_asked_for(tmp_path, m
         stalls = await top("--stalls")
         assert {lun.paths for lun in sent} == {()}
         of_controller = await top("flash-01", "--stalls")
-
-        def without_filters(request, type_, of_query=parameters.of_query, **options):
-            if {"wwid", "paths"} & request.query_params.keys():
-                raise BadRequest({"wwid": "unknown parameter"})
-            return of_query(request, type_, **options)
-
-        monkeypatch.setattr(parameters, "of_query", without_filters)
-        assert await top("--stalls") == stalls
-        assert "as usual" in await top("102")
-        assert {lun.wwid for lun in sent} > of_guest
     assert "vm-prod" in stalls
     assert "vm-prod" in of_controller

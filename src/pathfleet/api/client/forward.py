@@ -22,7 +22,7 @@ from pathfleet.cluster.store.tokens import Role, digest, secret_for
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.text import typed_names
-from pathfleet.errors import BadRequest, Malformed, NotFound, PathfleetError, Unreachable
+from pathfleet.errors import Malformed, NotFound, PathfleetError, Unreachable
 from pathfleet.settings import Endpoint
 
 T = TypeVar("T")
@@ -113,8 +113,7 @@ class Peers:
         """Return the data at a path, or POST JSON with the `role` of this node's client.
 
         With `may_be_offline`, a node gets the request even if it is unknown whether it is online. `skips_silent` is as
-        in `Agent.ask`. A node that rejects the `filters` is asked without them, so it can return more. Raises NotFound
-        for an unknown node or object, Unreachable, and Malformed for invalid data.
+        in `Agent.ask`. Raises NotFound for an unknown node or object, Unreachable, and Malformed for invalid data.
         """
         base, tls = self._way_to(node, may_be_offline=may_be_offline)
         if skips_silent and node in self._silent:
@@ -125,11 +124,16 @@ class Peers:
             agent = replace(agent, remedy="the node is in maintenance, and may be off", firewall=None)
         headers = {"Authorization": self.identity(node), ROLE_HEADER: role.value}
         seconds = deadline_seconds or self._deadline_seconds
-        ask = partial(agent.ask, deadline_seconds=seconds, content=content, headers=headers, skips_silent=skips_silent)
         try:
-            status, found = await ask(path, kind, query=filters)
-            if filters and status == BadRequest.status:
-                status, found = await ask(path, kind)
+            status, found = await agent.ask(
+                path,
+                kind,
+                query=filters,
+                deadline_seconds=seconds,
+                content=content,
+                headers=headers,
+                skips_silent=skips_silent,
+            )
         except SilentAgent as error:
             self._silent[node] = str(error)
             asyncio.get_running_loop().call_later(SILENT_SECONDS, self._silent.pop, node, None)
