@@ -12,7 +12,10 @@ class InGuest:
 
 @dataclass(frozen=True)
 class Reads:
-    """The command only reads. A guest runs it with these values, unless it `lacks` something."""
+    """The command only reads. A guest runs it with these values, unless it `lacks` something.
+
+    Each value replaces one `…`. `data` is the name of a map in the guest, and `$disk` is a variable of its shell.
+    """
 
     values: tuple[str, ...] = ()
     lacks: str = ""

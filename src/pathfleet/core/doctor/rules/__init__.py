@@ -1,12 +1,12 @@
 """The catalog of rules for status, doctor, audit and alerts. Each is one function in one of these modules.
 
-To add a rule, put a function into the module of its subject, such as `luns.py`. The catalog finds it there:
+To add a rule, put a function into the module of a related rule, such as `paths.py`. The catalog finds it there:
 
     @rule(
         "many-paths",  # the code, which never changes
         "warning",  # it sends an alert, unless `is_advice=True`
         "The LUN has more paths than its array supports.",  # the meaning: the fact and the risk
-        "On NODE, compare `multipath -ll WWID` with your zones.",  # the remedy
+        "On NODE, compare `multipath -ll` with your zones.",  # the remedy
         title="{luns} {have} too many paths on {nodes}",
         action="check the zones",  # the first step of the remedy
     )
@@ -17,6 +17,7 @@ To add a rule, put a function into the module of its subject, such as `luns.py`.
 
 * `problems/examined.py` has all that a rule can read. `maps()` is slow in a large cluster, so prefer a shortcut such
   as `flagged()`. A rule that reads `examined.facts` needs `is_local=True` and its `needs`, or only the doctor runs it.
+  It makes its `Match` itself, as `paths.py` shows. If no value has your fact yet, see `core/facts/__init__.py`.
 * An error needs `error_if`, the harm without which it is only a warning.
 * A new module needs its place in `RULES` below, and a rule in `current/` its place in `_CURRENT_FAILURES`.
 * A remedy has complete commands in backticks, and placeholders in capitals. NODE, WWID and MAP are filled in, and
@@ -34,10 +35,10 @@ Test it in `tests/core/doctor/rules/`, with the clusters of `tests/core/examined
 
 `found` also runs all other rules, and compares each with and without the shortcuts. Then:
 
-1. Run `tools/write_reference.py` and `tools/write_openapi.py`, because both documents list all codes.
+1. Run `tools/write_reference.py` and `tools/write_openapi.py` with `.venv/bin/python`. Both documents list all codes.
 2. Give each new command a row in `tests/remedies/table.py`. One of pathfleet also needs a case in
    `tests/truth/test_remedies.py`.
-3. Run `pytest tests/core/doctor tests/remedies/test_table.py`, and add the rule to `CHANGELOG.md`.
+3. Run `pytest tests/core/doctor tests/remedies/test_table.py`, and add the rule to "Unreleased" in `CHANGELOG.md`.
 
 Before you reword a text, check what depends on it:
 
