@@ -67,6 +67,30 @@ def test_a_noisy_neighbor_in_the_first_minutes_is_known_on_a_node_that_was_stopp
 
 
 @pytest.mark.long
+def test_two_neighbors_in_turn_have_their_own_times_and_no_lower_bound_exceeds_the_truth():
+    async def work(admin):
+        await asyncio.sleep(130)
+        start = time.time()
+        await admin.breaks("vm1", "noisy", "pve1", wait=80)
+        await admin.repairs("vm1", "noisy", "pve1", wait=0)
+        turn = time.time()
+        await admin.breaks("vm1", "noisy", "pve2", wait=130)
+        await admin.repairs("vm1", "noisy", "pve2", wait=0)
+        end = time.time()
+        for _ in range(10):
+            await asyncio.sleep(15)
+            times = (await admin.reads(f"report --since @{int(start) - 60}", code=None))["slow"]["times"]
+            for slow, seconds in zip(times, (turn - start, end - turn), strict=False):
+                assert not slow["is-open"] or slow["end"] - slow["start"] <= seconds
+        blamed = [slow["diagnosis"]["sources"][0]["guests"] for slow in times]
+        assert blamed == [["VM 101 (web)"], ["VM 102 (mail)"]]
+        edges = [slow[edge] for slow in times for edge in ("start", "end")]
+        assert edges == pytest.approx([start, turn, turn, end], abs=30)
+
+    rehearse(site(hosts=2), work)
+
+
+@pytest.mark.long
 def test_a_guest_whose_writes_failed_is_not_called_as_fast_as_usual():
     async def work(admin):
         await asyncio.sleep(40)

@@ -62,8 +62,11 @@ def _period(slow: SlowTime) -> str:
 
 def summary_of(slow: SlowTime) -> str:
     """Return the length of a slow time, and what `top` said during it."""
-    minutes = max(round((slow.end - slow.start) / 60), 1)
-    length = f"{'at least ' if slow.is_open else ''}{duration_text(minutes * 60)}"
+    seconds = slow.end - slow.start
+    if slow.is_open:
+        length = f"at least {duration_text(seconds // 60 * 60 or seconds)}"
+    else:
+        length = duration_text(max(round(seconds / 60), 1) * 60)
     return f"{slow.title} was slow for {length}. {_sentence(slow)}"
 
 

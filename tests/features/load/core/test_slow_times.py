@@ -37,8 +37,10 @@ def watched(*phases):
     ("phases", "times", "diagnoses"),
     [
         ([(50, "VM 2"), (10, None), (50, "VM 2"), (90, None)], [], 0),
-        ([(100, "VM 2"), (30, None), (70, "VM 2"), (90, None)], [(-15, 175, "VM 2")], 1),
-        ([(240, "VM 2"), (100, "VM 3"), (90, None)], [(-15, 225, "VM 2"), (225, 315, "VM 3")], 2),
+        ([(100, "VM 2"), (30, None), (70, "VM 2"), (90, None)], [(-15, 175, "VM 2")], 5),
+        ([(240, "VM 2"), (100, "VM 3"), (90, None)], [(-15, 210, "VM 2"), (210, 315, "VM 3")], 10),
+        ([(80, "VM 2"), (130, "VM 3"), (90, None)], [(-15, 60, "VM 2"), (60, 185, "VM 3")], 5),
+        ([(80, "VM 2"), (30, "VM 3"), (80, "VM 2"), (90, None)], [(-15, 165, "VM 2")], 5),
     ],
 )
 def test_a_slow_time_needs_a_minute_and_has_one_cause(phases, times, diagnoses):
@@ -63,8 +65,21 @@ def test_a_slow_time_ends_where_a_stall_begins(seconds):
     assert all(abs(time.start - start) <= 30 and abs(time.end - end) <= 30 for time in others)
 
 
+def test_each_of_twenty_guests_follows_four_neighbors_in_turn():
+    watch = SlowWatch()
+    for now in range(NOW, NOW + 600, 10):
+        watch.see([f"VM {number}" for number in range(20) if now < NOW + 480], now)
+        if due := watch.due(now):
+            watch.explain([slow(now, now, guest=name, source=f"VM {(now - NOW) // 120}") for name in due], now)
+    ended = times_in(decode(watch.value(NOW))).ended
+    assert [time.diagnosis.sources[0].guests for time in ended] == [(f"VM {turn // 20}",) for turn in range(80)]
+
+
 def test_a_night_of_backups_leaves_few_times_and_requests():
-    """One guest after another gets slow, and the noisy one changes every two minutes."""
+    """One guest after another gets slow, and the noisy one changes every two minutes.
+
+    Each hour allows 120 new causes. As many were saved up, and the last change counts for all 100 guests.
+    """
     watch, diagnoses = SlowWatch(), 0
     for now in range(NOW, NOW + 3600, 10):
         watch.see([f"VM {number}" for number in range(min(now - NOW, 1000) // 10)], now)
@@ -72,8 +87,9 @@ def test_a_night_of_backups_leaves_few_times_and_requests():
             watch.explain([slow(now, now, guest=name, source=f"VM {now // 120}") for name in due], now)
             diagnoses += 1
     recent = times_in(decode(watch.value(NOW)))
-    assert (len(recent.current), len(recent.ended) <= 120, diagnoses <= 60) == (100, True, True)
-    watch.explain([slow(now, now, verdict="stalled")], now)
+    assert (len(recent.current), len(recent.ended) <= 120 + 120 + 100, diagnoses <= 60) == (100, True, True)
+    for _ in range(2):
+        watch.explain([slow(now, now, verdict="stalled")], now)
     assert "stalled" in [time.state for time in times_in(decode(watch.value(NOW))).current]
 
 
@@ -95,13 +111,14 @@ def test_a_node_whose_times_do_not_fit_does_not_count_as_measuring():
     assert times_in(decode(value)).current
 
 
-def test_a_time_has_the_cause_of_its_moment_and_the_length_of_all_causes():
-    times = [slow(NOW, NOW + 600), slow(NOW + 600, NOW + 900, source="VM 3", node="b")]
+def test_each_neighbor_has_its_own_time_over_all_nodes():
+    times = [slow(NOW, NOW + 600), slow(NOW + 600, NOW + 800, source="VM 3")]
+    times.append(slow(NOW + 610, NOW + 900, source="VM 3", node="b", verdict="host-queue"))
     earlier = [slow(NOW - days * DAY, NOW - days * DAY + 60) for days in (2, 3, 8)]
-    past = past_load(SlowRecord(times + earlier), NOW + 700, ["a"])
-    assert (past.state, past.time.start, past.time.end, past.slow_days) == ("slow", NOW, NOW + 900, 3)
+    past = past_load(SlowRecord(times + earlier), NOW + 605, ["a"])
+    assert (past.state, past.time.start, past.time.end, past.slow_days) == ("slow", NOW + 600, NOW + 900, 3)
     assert "comes from VM 3 on b" in past.time.diagnosis.text
-    assert [time.diagnosis.sources[0].guests for time in joined(times)] == [("VM 2",)]
+    assert [time.diagnosis.sources[0].guests for time in joined(times)] == [("VM 2",), ("VM 3",)]
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,8 @@ MOST_TIMES: Final = 50_000
 WRITE_SECONDS: Final = 600
 _SLOW_WRITE_SECONDS: Final = 60
 _STEP_SECONDS: Final = 10
+#: The end of a slow time is published within this time, or the report of its node is stale by then.
+_END_LAG_SECONDS: Final = 180
 #: These fit into a response of a node.
 _MOST_READ: Final = 10_000
 
@@ -127,7 +129,7 @@ class SlowFollower:
         is_current = column.doubt is None and info is not None and info.start == value.start
         times = [*recent.ended, *recent.current] if is_new else []
         if is_current:
-            times += (replace(time, end=max(now, time.end)) for time in recent.current)
+            times += (time.lasting_until(now - _END_LAG_SECONDS) for time in recent.current)
         self._times |= {(node, time.subject, time.start): time for time in times}
         if is_current and value.since is not None:
             since = max(value.since, now - slow_watch.KEPT_SECONDS, self._stepped_at)

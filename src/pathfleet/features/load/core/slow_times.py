@@ -71,6 +71,15 @@ class SlowTime(Struct, frozen=True, rename="kebab"):
             return "stalled"
         return "slow" if self.diagnosis.verdict in SLOW_VERDICTS else "unknown"
 
+    @property
+    def culprit(self) -> object:
+        """The slow components and the main source of the load, only to compare them."""
+        return self.diagnosis.parts, *((source.node, source.guests) for source in self.diagnosis.sources[:1])
+
+    def lasting_until(self, end: int) -> SlowTime:
+        """Return it with this end, unless its own is later."""
+        return replace(self, end=max(self.end, end))
+
     def with_text(self) -> SlowTime:
         """Return it with the sentence of its diagnosis, which is not stored."""
         names = Names(
@@ -91,7 +100,7 @@ class SlowRecord(Struct, frozen=True):
 
 
 class SlowTimes(Struct, frozen=True):
-    """The slow times of a range, the oldest first. Each has the diagnosis that held longest.
+    """The slow times of a range, the oldest first. Another neighbor or slow component begins another time.
 
     `unrecorded`: by node, the times without a measurement. `cut`: what ended by this time is left out.
     """
@@ -122,13 +131,13 @@ class PastLoad(Struct, frozen=True, rename="kebab"):
 
 
 def joined(times: Iterable[SlowTime]) -> list[SlowTime]:
-    """Return one time for those of a subject and state that touch, whatever their nodes and causes."""
+    """Return one time for those of a subject, state and culprit that touch. It has the longest one's diagnosis."""
     runs: list[tuple[SlowTime, SlowTime]] = []
-    latest: dict[tuple[str, str], int] = {}
+    latest: dict[object, int] = {}
     for time in sorted(times, key=lambda time: (time.start, time.subject, time.diagnosis.node)):
-        place = latest.get((time.subject, time.state))
+        place = latest.get(_kind(time))
         if place is None or runs[place][0].end < time.start - _MINUTE:
-            latest[time.subject, time.state] = len(runs)
+            latest[_kind(time)] = len(runs)
             runs.append((time, time))
             continue
         whole, longest = runs[place]
@@ -136,6 +145,10 @@ def joined(times: Iterable[SlowTime]) -> list[SlowTime]:
             whole = replace(whole, end=time.end, is_open=time.is_open)
         runs[place] = whole, max(longest, time, key=lambda part: part.end - part.start)
     return [_during(longest, whole) for whole, longest in runs]
+
+
+def _kind(time: SlowTime) -> object:
+    return time.subject, time.state, time.culprit
 
 
 def _during(part: SlowTime, whole: SlowTime) -> SlowTime:
@@ -162,7 +175,7 @@ def past_load(record: SlowRecord, at: int, nodes: Collection[str]) -> PastLoad:
     )
     if then := [time for time in record.times if _distance(time, at) <= _MINUTE]:
         part = min(then, key=lambda time: (_distance(time, at), urgency(time.diagnosis)))
-        alike = [run for run in runs if (run.subject, run.state) == (part.subject, part.state)]
+        alike = [run for run in runs if _kind(run) == _kind(part)]
         whole = min(alike, key=lambda run: _distance(run, part.start))
         return replace(answer, state=part.state, time=_during(part, whole).with_text())
     nearest = min(slow_runs, key=lambda run: _distance(run, at), default=None)

@@ -27,12 +27,16 @@ KEPT_SECONDS: Final = 600
 #: A longer time between two looks was not measured, or is a step of the clock.
 PAUSE_SECONDS: Final = 60
 #: The cause can change, so a diagnosis is repeated this often.
-_AGAIN_SECONDS: Final = 180
-#: A node asks others at most this often. A slow time keeps its cause this long for each suspect of the node, so that
-#: a night of backups does not push all other times out of the history.
 ROUND_SECONDS: Final = 30
+#: Each round allows one new cause, so that a night of backups does not push all other times out of the history.
+#: The rounds of this time can be saved up.
+_SAVED_SECONDS: Final = 3600
+#: While the node allows no new cause, a diagnosis is repeated this often.
+_AGAIN_SECONDS: Final = 180
 #: Figures are a mean, whose middle is this long ago.
 _DELAY_SECONDS: Final = WINDOW_SECONDS // 2
+#: A notable mean proves only that a time lasted until this long ago, because its start can be early by the delay.
+_UNPROVEN_SECONDS: Final = WINDOW_SECONDS + _DELAY_SECONDS
 _UNPACKED_BYTES: Final = 4 * 2**20
 
 
@@ -53,6 +57,8 @@ class _Suspect:
     due: int
     is_stalled: bool
     time: SlowTime | None = None
+    #: When the last diagnosis was made, if it had another cause than `time`.
+    differed_at: int | None = None
 
 
 class SlowWatch:
@@ -64,6 +70,8 @@ class SlowWatch:
         self._since: int | None = None
         self._looked_at = 0
         self._explained_at = 0
+        #: New causes have used the rounds up to this time.
+        self._spent_until = 0
 
     @property
     def has_suspects(self) -> bool:
@@ -75,8 +83,9 @@ class SlowWatch:
         if subjects is None or not 0 <= now - self._looked_at <= PAUSE_SECONDS:
             for suspect in self._suspects.values():
                 if suspect.time:
-                    self._ended.append(replace(suspect.time, end=max(suspect.last, suspect.time.start)))
+                    self._ended.append(suspect.time.lasting_until(suspect.last - _UNPROVEN_SECONDS))
             self._suspects, self._since = {}, None
+            self._spent_until = 0
         self._looked_at = now
         if subjects is None:
             return
@@ -104,21 +113,30 @@ class SlowWatch:
     def explain(self, diagnosed: Iterable[SlowTime], now: int) -> None:
         """Take the diagnoses of the subjects that were due. Another cause begins another time."""
         self._explained_at = now
+        allows_new_causes = self._spent_until <= now
         for new in diagnosed:
             suspect = self._suspects[new.subject]
-            suspect.due = now + _AGAIN_SECONDS
-            if suspect.time and self._goes_on(suspect.time, new):
-                continue
-            start = (now if suspect.time else suspect.first) - _DELAY_SECONDS
-            self._end(suspect, start)
-            if is_notable(new.diagnosis):
-                suspect.time = replace(new, start=start)
+            suspect.due = min(self._spent_until, now + _AGAIN_SECONDS)
+            old = suspect.time
+            if old is None:
+                self._begin(suspect, new, suspect.first - _DELAY_SECONDS)
+            elif _is_like(old, new) or (old.state == new.state and not allows_new_causes):
+                suspect.differed_at = None
+            elif suspect.differed_at is None:
+                # a mean can mix two causes, so the next diagnosis decides
+                suspect.differed_at = now
+                suspect.due = now
             else:
-                suspect.first = now
+                self._spent_until = max(self._spent_until, now - _SAVED_SECONDS) + ROUND_SECONDS
+                self._begin(suspect, new, suspect.differed_at - ROUND_SECONDS // 2 - _DELAY_SECONDS)
 
-    def _goes_on(self, old: SlowTime, new: SlowTime) -> bool:
-        is_young = new.at - old.at < ROUND_SECONDS * len(self._suspects)
-        return old.state == new.state if is_young else _is_like(old.diagnosis, new.diagnosis)
+    def _begin(self, suspect: _Suspect, new: SlowTime, start: int) -> None:
+        self._end(suspect, start)
+        suspect.differed_at = None
+        if is_notable(new.diagnosis):
+            suspect.time = replace(new, start=start, end=start).lasting_until(suspect.last - _UNPROVEN_SECONDS)
+        else:
+            suspect.first = suspect.last
 
     def _end(self, suspect: _Suspect, end: int) -> None:
         if suspect.time:
@@ -145,12 +163,11 @@ class SlowWatch:
         self._ended = [time for time in self._ended if abs(now - time.end) <= KEPT_SECONDS + LAG_SECONDS]
 
 
-def _is_like(old: LoadDiagnosis, new: LoadDiagnosis) -> bool:
-    def cause(diagnosis: LoadDiagnosis) -> object:
-        sources = [(source.node, source.guests) for source in diagnosis.sources[:1]]
-        return diagnosis.verdict, diagnosis.doubt, diagnosis.wwid, diagnosis.parts, sources
+def _is_like(old: SlowTime, new: SlowTime) -> bool:
+    def cause(time: SlowTime) -> object:
+        return time.diagnosis.verdict, time.diagnosis.doubt, time.diagnosis.wwid, time.culprit
 
-    lower, higher = sorted((old.latency_ms or 0, new.latency_ms or 0))
+    lower, higher = sorted((old.diagnosis.latency_ms or 0, new.diagnosis.latency_ms or 0))
     return cause(old) == cause(new) and not is_slow(higher, lower)
 
 

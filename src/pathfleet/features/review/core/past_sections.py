@@ -15,7 +15,7 @@ from pathfleet.features.history.core.days.document import ArrayCapacity, Trends
 from pathfleet.features.history.core.days.rows import DAY_SECONDS
 from pathfleet.features.history.core.document import Availability, Uptime
 from pathfleet.features.history.core.incidents.document import Incident, by_severity
-from pathfleet.features.history.core.spans import Span, length
+from pathfleet.features.history.core.spans import Span, joined, length
 from pathfleet.features.history.core.words import moment
 from pathfleet.features.load.core.slow_times import SlowTime
 from pathfleet.features.review.core.document import SanReport
@@ -281,7 +281,7 @@ def slow_times(report: SanReport, *, is_brief: bool) -> Iterator[Block]:
 
 
 def _slow_seconds(times: Iterable[SlowTime]) -> int:
-    return length((time.start, time.end) for time in times)
+    return length(joined((time.start, time.end) for time in times))
 
 
 def capacity(report: SanReport) -> Iterator[Block | Detail]:
