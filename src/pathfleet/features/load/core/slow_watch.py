@@ -15,7 +15,6 @@ from pathfleet.core.report.slow_times import KEY, VERSION, SlowValue
 from pathfleet.core.wire import wire
 from pathfleet.errors import Malformed
 from pathfleet.features.load.core.diagnosis import is_notable
-from pathfleet.features.load.core.document import LoadDiagnosis
 from pathfleet.features.load.core.slow_times import LAG_SECONDS, SlowTime
 from pathfleet.features.load.core.usual import is_slow
 from pathfleet.features.load.core.window import WINDOW_SECONDS
