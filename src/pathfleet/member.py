@@ -81,6 +81,7 @@ from pathfleet.core.use.ended import unusable_luns
 from pathfleet.duties import cluster_tasks
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.features.agent_parts import AgentParts
+from pathfleet.features.failover import tasks as failover_tasks
 from pathfleet.features.history import tasks as history_tasks
 from pathfleet.features.load import tasks as load_tasks
 from pathfleet.features.load.api import metrics as load_metrics
@@ -266,6 +267,7 @@ class Member:
         )
         self._load = load_tasks.set_up(agent)
         self._history = history_tasks.set_up(agent, self._alerts, self._own_alerts, self._load, lun_below)
+        self._pauses = failover_tasks.set_up(agent, self._load)
         self._device_names = DeviceNames(collector, Sysfs(Path(self._settings.sysfs)))
 
     def _read_users(self, read: Reader, devices: Mapping[str, str]) -> Users:
@@ -345,7 +347,7 @@ class Member:
             examine_without_lvm=partial(self._facts, skip_lvm=True),
             own_alerts=self._own_alerts,
             read_ports=PortReader(Sysfs(Path(settings.sysfs)), self._snapshot, collector.traffic).read,
-            features=(self._load, self._history, self._device_names),
+            features=(self._load, self._history, self._pauses, self._device_names),
             read_metrics=partial(load_metrics.read, traffic, loads) if traffic and loads else None,
         )
         self._server = Server(settings, service, self._secret, operations)

@@ -20,6 +20,7 @@ from pathfleet.api.storage import luns, storages
 from pathfleet.api.use import unused
 from pathfleet.api.view import answers, events, expected_luns, matrix, nodes
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.features.failover import api as failover
 from pathfleet.features.history.api import days, slow_times
 from pathfleet.features.history.api import operations as history
 from pathfleet.features.load.api import operations as load
@@ -55,6 +56,7 @@ OPERATIONS: tuple[Operation, ...] = (
     *history.OPERATIONS,
     *days.OPERATIONS,
     *review.OPERATIONS,
+    *failover.OPERATIONS,
     *luns.OPERATIONS,
     *nodes.OPERATIONS,
     *sign_in.OPERATIONS,

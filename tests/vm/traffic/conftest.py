@@ -23,7 +23,7 @@ def installed(request):
     if lacking := image.missing_tools() + machine.missing_tools():
         pytest.skip(f"a virtual machine needs {', '.join(lacking)}: run tools/system_deps")
     with Machine(
-        image.with_package(image.image(SUITE), request.getfixturevalue("package")), memory_mib=1024
+        image.with_package(image.image(SUITE, more=("fio",)), request.getfixturevalue("package")), memory_mib=1024
     ) as started:
         node = Node(started)
         node.set_up()

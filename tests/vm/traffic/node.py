@@ -47,8 +47,9 @@ class Node(node.Node):
         self._shape(line for portal in OWN for line in _queues(portal))
         self.run("systemctl start pathfleet-agent")
 
-    def connect(self):
-        for portal, address in target.PORTALS.items():
+    def connect(self, *portals):
+        for portal in portals or target.PORTALS:
+            address = target.PORTALS[portal]
             options = f"nqn={nvmet.NQN},transport=tcp,traddr={address},trsvcid={NVME},host_traddr={OWN[portal]}"
             self.run(f"echo {options},reconnect_delay=2 > /dev/nvme-fabrics")
         self.run(f"until test -e {DISK[NVME]}; do sleep 0.5; done")

@@ -6,7 +6,9 @@ import time
 from typing import Final
 
 import click
+from msgspec.structs import asdict
 
+from pathfleet.api.client.ask import Asker
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric import impact
 from pathfleet.cli.fabric.maintenance_wait import (
@@ -32,9 +34,19 @@ from pathfleet.core.fabric.maintenance.window_status import (
 from pathfleet.core.fabric.model.ids import nodes_among
 from pathfleet.core.text.plan import Dangerous
 from pathfleet.errors import PathfleetError
+from pathfleet.features.failover.core.document import Failover
+from pathfleet.features.failover.core.evidence import pause_text
 from pathfleet.store import Store
 
 _EXIT_OUTAGE: Final = 1
+#: The agent asks all nodes for their pauses.
+_FAILOVERS_SECONDS: Final = 20
+
+
+class MeasuredWindow(MaintenanceWindow, frozen=True, kw_only=True, rename="kebab"):
+    """A window with the figures of the components that were down. They are null if the agent gave none."""
+
+    failovers: tuple[Failover, ...] | None
 
 
 @click.command()
@@ -58,8 +70,9 @@ def end(
 
     WINDOW is its number or one of its components. Without it, the only open window is meant, or else the last one.
     A node must also pass `pathfleet ready`.
-    The command names each outage during the window: failed I/O, or a needed LUN without a path for longer than a
-    failover. Without --force, it turns off HA's maintenance mode if `start --ha` turned it on and the guests can
+    The command prints the longest pause of I/O, and names each outage during the window: failed I/O, or a needed LUN
+    without a path for longer than a failover.
+    Without --force, it turns off HA's maintenance mode if `start --ha` turned it on and the guests can
     return, even if the window has ended already.
 
     Exit code: 0 ended; 1 ended, but LUNs had an outage; 2 the work is not done, or HA's guests cannot return; 3 that
@@ -82,8 +95,27 @@ def end(
         of_ha, code = _hand_back(ctx, found)
     elif found.ended is not None:
         of_ha = steps_for_ha(ctx, found)
-    print_result(found, why, of_ha, output, expect_outage=not no_outage)
+    measured = _with_failovers(ctx, found)
+    print_result(measured, why, of_ha, output, expect_outage=not no_outage, figures=_failover_lines(measured))
     ctx.exit(code or (_EXIT_OUTAGE if found.outages else 0))
+
+
+def _with_failovers(ctx: click.Context, window: MaintenanceWindow) -> MeasuredWindow:
+    failovers: tuple[Failover, ...] | None = ()
+    if window.was_down and len(nodes_among(window.components)) < len(window.components):
+        asker = Asker(this_node.settings(ctx))
+        failovers = asker.of_agent(f"failovers/{window.id}", tuple[Failover, ...], more_seconds=_FAILOVERS_SECONDS)
+    return MeasuredWindow(**asdict(window), failovers=failovers)
+
+
+def _failover_lines(window: MeasuredWindow) -> list[str]:
+    if window.failovers is None:
+        return ["Longest pause of I/O: unknown, because the agent gave no answer. See `pathfleet report` later."]
+    lines = []
+    for failover in window.failovers:
+        failed = "I/O failed." if failover.io_failed else "No I/O failed."
+        lines.append(f"Longest pause of I/O without {failover.title}: {pause_text(failover)}. {failed}")
+    return lines
 
 
 async def _is_canceled(found: MaintenanceWindow, seen: Live) -> bool:

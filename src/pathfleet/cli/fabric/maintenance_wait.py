@@ -167,14 +167,21 @@ async def read_again(seen: Live, deadline: float) -> None:
 
 
 def print_result(
-    found: MaintenanceWindow, why: str | None, of_ha: Sequence[str], output: str, *, expect_outage: bool
+    found: MaintenanceWindow,
+    why: str | None,
+    of_ha: Sequence[str],
+    output: str,
+    *,
+    expect_outage: bool,
+    figures: Sequence[str] = (),
 ) -> None:
-    """Print a window after the wait, with `why` its work is not done and the steps `of_ha`."""
+    """Print a window after the wait, with `why` its work is not done, the steps `of_ha` and its `figures`."""
     state = "is still open" if found.ended is None else "has ended"
     lines = [f"window {found.id} for {found.subject} {state}: {why or _result(found)}"]
     lines += [f"  {missing.text}" for missing in found.missing]
     if found.unverified:
         lines += [*(f"  not verified: {text}" for text in found.unverified), _UNVERIFIED]
+    lines += figures
     if why:
         lines.append(_way_out(found, expect_outage=expect_outage))
     notes = [*of_ha, *(f"Harmless, no outage: {loss.text}" for loss in found.harmless_losses)]

@@ -22,6 +22,7 @@ from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
 from pathfleet.errors import NotFound, PathfleetError, StoreError
+from pathfleet.features.failover.api import failovers
 from pathfleet.features.history.api import days
 from pathfleet.features.history.api.incidents import ALL, errors_since, incidents_in
 from pathfleet.features.history.api.names import Meant
@@ -97,6 +98,7 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
     trends = await read("trends", days.trends(call, since, until, scope.luns, scope.parts))
     wwids = recorded.names.union(wwid for wwid, _ in live.view.known_luns()) if scope.luns is None else scope.luns
     slow = await read("slow", slow_times_in(service, since, until, wwids.__contains__))
+    tested = await read("failovers", failovers(call, until, scope.parts))
 
     status, san = live.document(), live.fabric
     harmed = {guest_key(guest.name) for guest in availability.guests} if availability else set()
@@ -119,6 +121,7 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
         past=past,
         trends=trends,
         slow=slow,
+        failovers=tested,
         open=OpenItems(
             status.problems, status.advice, status.unexamined, None if san.windows_trouble else san.planned.windows
         ),

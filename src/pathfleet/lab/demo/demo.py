@@ -143,6 +143,7 @@ class Demo:
         for host, nexuses in fabric.nexuses.items():
             days.write_days(self._directory / host, past_days)
             history.write_history(self._directory / host, self.san, incidents, now)
+            history.write_failovers(self._directory / host, host, incidents)
             write_samples(self._directory / host, samples.past_of_ports(nexuses, incidents, now))
             write_file(self._directory / host / LOAD_FILE, samples.past_of_luns(self.san, host, now).content())
         self._first_files[notes.FILE] = notes.encode(story.given_names(fabric))

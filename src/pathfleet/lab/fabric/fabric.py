@@ -52,7 +52,7 @@ class Nexus(Struct, eq=False):
     `started`: the host has opened the session since its boot. `dropping`: since when a part loses all its frames.
     `timed_out`: its commands fail for that, or because the kernel recovers another connection of its port.
     `rejection`: why the array rejects its logins, if they arrive. `reopening`: the host itself connects again, so
-    briefly that I/O only waits and no path fails.
+    briefly that I/O only waits and no path fails. `hangs`: the seconds for which each drop has held its requests.
     """
 
     host: str
@@ -75,6 +75,7 @@ class Nexus(Struct, eq=False):
     silence: Silence = Silence.UNNOTICED
     rejection: str | None = None
     reopening: bool = False
+    hangs: tuple[float, ...] = ()
 
     def __post_init__(self) -> None:
         """Collect the names of the components that I/O passes, in addition to those given."""
@@ -83,6 +84,11 @@ class Nexus(Struct, eq=False):
         below = (one.adapter, *(one.nics if len(one.nics) == 1 else ()))
         names = (*ends, one.switch, other.switch, *below, *self.parts, self.name)
         self.parts = tuple(dict.fromkeys(name for name in names if name))
+
+    def end_hang(self, now: float) -> None:
+        """Note that the requests which a drop has held so far end now."""
+        if self.dropping is not None and self.silence is Silence.UNNOTICED:
+            self.hangs += (now - self.dropping,)
 
     @property
     def node(self) -> str:
@@ -259,6 +265,7 @@ class Fabric:
         (self.dropping.add if dropping else self.dropping.discard)(name)
         for nexus in self.through(name):
             if self.dropping.isdisjoint(nexus.parts):
+                nexus.end_hang(clock.now)
                 nexus.dropping = None
                 self._time_out(nexus, None, Silence.UNNOTICED)
             elif nexus.dropping is None:
@@ -269,6 +276,8 @@ class Fabric:
     def _time_out(self, nexus: Nexus, since: float | None, stage: Silence) -> None:
         if nexus.dropping != since:
             return
+        if since is not None:
+            nexus.end_hang(since + _TIMEOUTS[nexus.transport][stage])
         nexus.silence = stage
         self._connect(nexus)
         of_port = self.through(nexus.initiator.name)

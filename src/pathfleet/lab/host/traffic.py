@@ -48,6 +48,10 @@ class LabCounters:
         self._errors = Counter[str]()
         #: The devices with a request that was lost.
         self._open: set[str] = set()
+        #: By path or map, the connections that carried its I/O at the last reading, with the number of their hangs.
+        self._carriers: dict[str, dict[Nexus, int]] = {}
+        #: By path or map, the milliseconds of each lost request that has ended.
+        self._lost: dict[str, tuple[float, ...]] = {}
 
     def stat(self, device: str) -> bytes | None:
         """Return the file `stat` of a path, map or volume."""
@@ -63,7 +67,17 @@ class LabCounters:
         fields: list[float] = []
         for of_requests, of_time in SHARES:
             fields += (requests * of_requests, 0, requests * of_requests * _SECTORS, ms * of_time)
-        return b" ".join(b"%d" % each for each in (*fields, device in self._open, ms, ms))
+        lost = self._lost.get(device, ())
+        fields[0] += len(lost)
+        fields[3] += sum(lost)
+        return b" ".join(b"%d" % each for each in (*fields, device in self._open, ms + sum(lost), ms + sum(lost)))
+
+    def _count_lost(self, device: str, carriers: Iterable[Nexus]) -> None:
+        """Count one read without data for the hangs that have ended on a device since its last reading."""
+        ended = [seconds for nexus, known in self._carriers.get(device, {}).items() for seconds in nexus.hangs[known:]]
+        if ended:
+            self._lost[device] = *self._lost.get(device, ()), 1000 * max(ended)
+        self._carriers[device] = {nexus: len(nexus.hangs) for nexus in carriers}
 
     def _rate_of_path(self, device: str, now: float) -> Rate | None:
         found = self._find(device)
@@ -74,6 +88,7 @@ class LabCounters:
             self._open.discard(device)
         if not has_load(self._fabric, lun):
             return _NO_LOAD
+        self._count_lost(device, {nexus}.intersection(used))
         if nexus in used and self._hangs(nexus):
             self._open.add(device)
         return self._share(nexus, lun, used, now) if nexus in used else Rate()
@@ -94,7 +109,10 @@ class LabCounters:
             return None
         lun = self._fabric.lun(wwid)
         rate = self._rate_of_lun(lun, now)
-        if not below or rate is _NO_LOAD:
+        if rate is _NO_LOAD:
+            return rate
+        if not below:
+            self._count_lost(device, self._used_by_map(lun))
             return rate
         neighbors = self._volumes_on(below[0])
         flood = min(flood_iops(self._fabric, lun, self._node.name), rate.iops)

@@ -12,7 +12,10 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.maps.health import health_of
+from pathfleet.core.report.fabric import portal_of
 from pathfleet.core.report.users import GUEST
+from pathfleet.features.failover import meter
+from pathfleet.features.failover.core.document import PathChange, PathChanges, Pause
 from pathfleet.features.history.agent import faults, tables
 from pathfleet.features.history.agent.recorder import history_file
 from pathfleet.features.history.core.changes import SIMULATED, grouped
@@ -22,6 +25,7 @@ from pathfleet.features.history.core.hits import Hit
 from pathfleet.lab.fabric.san import San
 from pathfleet.lab.site.story import PAST_SECONDS, Incident
 from pathfleet.lab.storage.lvm import Groups, Tools
+from pathfleet.system.process.state_file import StateFile
 
 #: By severity, the route of a notification and its delay in seconds.
 _ROUTES: Final = {"warning": ("storage-team", 120), "error": ("on-call", 12)}
@@ -41,6 +45,17 @@ def write_history(state_directory: Path, san: San, incidents: Sequence[Incident]
 
     with closing(history_file(state_directory, patience_seconds=1)) as file:
         file.write(fill, kept=False)
+
+
+def write_failovers(state_directory: Path, host: str, incidents: Iterable[Incident]) -> None:
+    """Write the pauses that a host has measured when it lost paths. Raises SettingsError."""
+    changes = []
+    for incident in incidents:
+        own = (nexus for nexus in incident.nexuses if nexus.host == host)
+        if pairs := frozenset((nexus.initiator.address, portal_of(nexus.target.address)) for nexus in own):
+            pause = Pause(incident.pause_seconds, incident.pause_seconds + 1)
+            changes += [PathChange(start, pairs, frozenset(), pause) for start, _ in incident.losses]
+    StateFile(state_directory, f"{meter.NAME}.json", PathChanges).replace(PathChanges(tuple(changes)))
 
 
 def notifications(incidents: Iterable[Incident]) -> Iterator[Delivery]:

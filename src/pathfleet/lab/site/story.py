@@ -40,6 +40,8 @@ class Incident(Struct, frozen=True, kw_only=True):
     ports: tuple[str, ...]
     nexuses: tuple[Nexus, ...]
     losses: tuple[Span, ...]
+    #: How long I/O waited at each loss. The default is that of `fast_io_fail_tmo`.
+    pause_seconds: int = 5
 
     @property
     def start(self) -> int:
@@ -93,6 +95,7 @@ def last_night(fabric: Fabric, now: int) -> tuple[Incident, ...]:
         ports=tuple(sorted({nexus.initiator.address for nexus in of_host})),
         nexuses=of_host,
         losses=((start + 2537, start + 2579),),  # shorter than the maps queue I/O, so no guest needs a check
+        pause_seconds=42,
     )
     failover = Incident(
         cause=f"controller:{of_controller[0].array.node}/1",
@@ -102,6 +105,7 @@ def last_night(fabric: Fabric, now: int) -> tuple[Incident, ...]:
         ports=tuple(sorted({nexus.target.address for nexus in of_controller})),
         nexuses=of_controller,
         losses=((start + 4448, start + 5171),),
+        pause_seconds=8,
     )
     return flapping, outage, failover
 

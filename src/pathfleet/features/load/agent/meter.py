@@ -82,10 +82,12 @@ def _completed(content: bytes | None) -> list[bytes]:
 class _Lun:
     """A LUN whose paths were last read `at` a time. A namespace has no `map`, because its paths count all it does."""
 
-    __slots__ = ("at", "map", "paths", "since")
+    __slots__ = ("at", "grown", "map", "paths", "since")
 
     def __init__(self, now: float) -> None:
         self.at = self.since = now
+        #: Its I/O in the last sample that had any.
+        self.grown = NOTHING
         self.map: _Device | None = None
         self.paths: dict[Pair, Window] = {}
 
@@ -109,6 +111,7 @@ class _Lun:
                 of_lun = of_map
         for ports, of_path in by_ports.items():
             self.paths.setdefault(ports, Window(self.since)).add(start, now, of_path)
+        self.grown = of_lun
         return Point(io_of(of_lun, now - start), io_of(added(by_ports.values()), now - start))
 
     def path_loads(self, slow: Collection[Pair]) -> Iterator[PathLoad]:
@@ -136,6 +139,8 @@ class LoadMeter:
         self._stat = stat
         self.disks: tuple[GuestDisk, ...] = ()
         self.sampled_at = -math.inf
+        #: By WWID, the I/O of the LUNs that had any in the last sample.
+        self.grown: Mapping[str, Stat] = {}
         self._sampled: Mapping[str, SampledLun] = {}
         self._luns: dict[str, _Lun] = {}
         #: The LUNs that are suspended or have no usable path.
@@ -154,6 +159,7 @@ class LoadMeter:
             lun = self._luns[wwid]
             if lun.at < sampled.at and (point := lun.sample(sampled, self._stat, now)):
                 points[wwid] = point
+        self.grown = {wwid: self._luns[wwid].grown for wwid in points}
         series: dict[SeriesKey, Point] = {("lun", wwid): point for wwid, point in points.items()}
         for guest, io in self._sample_guests(points, now).items():
             series["guest", guest_key(guest)] = Point(io, io)

@@ -14,6 +14,7 @@ from pathfleet.agent.traffic.path_samples import SampledLun
 from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.report.users import Users
 from pathfleet.core.traffic.document import INTERVAL
+from pathfleet.core.traffic.rates import Stat
 from pathfleet.errors import CannotTell
 from pathfleet.features.load.agent.meter import LoadMeter, ReadStat
 from pathfleet.features.load.agent.sample_file import SampleFile, read_file
@@ -56,6 +57,8 @@ class LoadRecorder:
         self._usual_at = 0.0
         self._points: Mapping[SeriesKey, Point] = {}
         self._had_luns = False
+        #: Gets the LUNs after each sample, the I/O of those that had any, and the time.
+        self.on_sample: Callable[[Mapping[str, SampledLun], Mapping[str, Stat], float], None] = lambda *_: None
         self.file = SampleFile(state_directory / NAME, self._content)
 
     def see_users(self, users: Users) -> None:
@@ -71,6 +74,7 @@ class LoadRecorder:
             if has_rates:
                 self._rings.add(self._wall_clock(), self._points)
                 self.file.has_news = True
+        self.on_sample(luns, self._meter.grown, now)
 
     def load(self) -> NodeLoad:
         """Return the last figures, with the usual ones of the guests and LUNs that are busy. Raises CannotTell."""

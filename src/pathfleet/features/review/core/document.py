@@ -7,6 +7,7 @@ from msgspec import Struct
 from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
 from pathfleet.core.fabric.impact.answer import AfterReboot, Answer, Doubt
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
+from pathfleet.features.failover.core.document import Failovers
 from pathfleet.features.history.core.days.document import Trends
 from pathfleet.features.history.core.document import Availability
 from pathfleet.features.history.core.incidents.document import Incident
@@ -40,9 +41,10 @@ class SanReport(Struct, frozen=True, kw_only=True, rename="kebab"):
 
     `cluster`: its given name. `component`: the title of the only one that it covers, with the LUNs that have a path
     through it. `redundancy` and `open` are as of its `time`. `warnings`: why it may be out of date or incomplete.
-    `availability`, `past`, `trends` and `slow` are null if they are `unread`, which has the reason for each.
+    `availability`, `past`, `trends`, `slow` and `failovers` are null if they are `unread`, which has each reason.
     `other-guests` run now, and `availability` does not have them. `guests-unknown`: nodes that may run more.
     `lun-names`: by WWID, the labels of the LUNs in `availability`.
+    `failovers` also has those before `since`.
     """
 
     cluster: str | None
@@ -62,6 +64,7 @@ class SanReport(Struct, frozen=True, kw_only=True, rename="kebab"):
     trends: Trends | None
     slow: SlowTimes | None
     open: OpenItems
+    failovers: Failovers | None = None
 
 
 class PageElement(Struct, frozen=True):

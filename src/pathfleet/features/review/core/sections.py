@@ -4,13 +4,21 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from typing import Final
 
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.text.words import count, listed
+from pathfleet.features.failover.core.evidence import pause_text
 from pathfleet.features.history.core.words import moment
 from pathfleet.features.review.core import past_sections as past
 from pathfleet.features.review.core.document import OpenItems, Redundancy, SanReport
 from pathfleet.features.review.core.outline import Block, Detail, Outline, Section, Table
+
+_NAMED: Final = 3
+_METHOD: Final = (
+    "The pause is the longest wait of a request on any node, when the paths went or returned. Its bounds come from "
+    "the kernel's counters, which are read every 10 s. Times before the range count too."
+)
 
 
 def outline(report: SanReport, most: int, *, is_brief: bool = False) -> Outline:
@@ -19,6 +27,7 @@ def outline(report: SanReport, most: int, *, is_brief: bool = False) -> Outline:
     sections = {
         "Coverage": _coverage(report),
         "Not redundant now": _redundancy(report.redundancy),
+        "Failover": _failovers(report),
         "Availability": past.availability(report, most),
         "Incidents": past.incidents(report, is_brief=is_brief),
         "Getting worse": past.worse(report, most),
@@ -80,6 +89,27 @@ def _redundancy(redundancy: Redundancy) -> Iterator[Block | Detail]:
     yield Table(("Node", "Loss"), [(loss.node, loss.text) for loss in redundancy.after_reboot])
     for doubt in redundancy.after_reboot_unknown:
         yield f"Cannot tell what {listed(doubt.nodes)} would lose at a reboot: {doubt.reason}."
+
+
+def _failovers(report: SanReport) -> Iterator[Block | Detail]:
+    if report.failovers is None:
+        yield f"Cannot tell: {report.unread.get('failovers', 'the agent is too old')}"
+        return
+    rows = []
+    for failover in sorted(report.failovers.last, key=lambda failover: not failover.io_failed):
+        kind = "planned" if failover.planned else "unplanned"
+        failed = "some" if failover.io_failed else "none"
+        rows.append((failover.title, f"{moment(failover.start)}, {kind}", pause_text(failover), failed))
+    yield Table(("Component", "Last down", "Longest pause", "Failed I/O"), rows)
+    never_tested = report.failovers.never_tested.values()
+    if rows:
+        yield Detail(_METHOD)
+    if never_tested:
+        yield f"Never tested: {listed(never_tested, _NAMED)}."
+    elif not rows:
+        yield "No port, switch or controller is known."
+    if len(never_tested) > _NAMED:
+        yield Detail(Table(("Never tested",), [(title,) for title in never_tested]))
 
 
 def _open(items: OpenItems) -> Iterator[Block]:

@@ -1,0 +1,1 @@
+"""The bounds of a pause, and the evidence for each part."""

@@ -1,0 +1,165 @@
+"""Join the times in which parts were down with the pauses that the nodes measured then."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
+from pathfleet.core.fabric.model.ids import CauseId, Mode, mode_of
+from pathfleet.core.fabric.model.parts import DIRECT_CABLES, KINDS, ConnectionSet, Part
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.report.fabric import Pair, portal_of
+from pathfleet.core.text.typed_names import in_order, natural
+from pathfleet.core.text.words import listed
+from pathfleet.errors import NotFound
+from pathfleet.features.failover.core.document import Failover, Failovers, PathChange, Pause, longest
+from pathfleet.features.history.core.document import Outage
+
+#: In the order of a report.
+_TESTED: Final = ("fabric", "switch", "controller", "array-port", "host-port")
+#: Without one of these, a node has no path to which it could fail over.
+_NO_FAILOVER: Final = frozenset(["array", "access", "node"])
+#: A node samples its paths within this time of the start or end of a cause.
+_APART_SECONDS: Final = 30
+_IDLE: Final = "no I/O ran"
+_UNSEEN: Final = "no sample shows the loss"
+
+
+class Downtime(Struct, frozen=True):
+    """A time in which something was down for these `nodes`."""
+
+    start: int
+    end: int | None
+    nodes: Collection[str]
+    is_planned: bool
+
+    def reaches(self, start: int, end: int) -> bool:
+        """Return whether another time can belong to it."""
+        return self.start - _APART_SECONDS <= end and start <= (self.end or math.inf) + _APART_SECONDS
+
+
+class Evidence:
+    """The `outages` of the history, and by node the measured `changes`, or why it is `silent`."""
+
+    def __init__(
+        self,
+        san: Fabric,
+        outages: Sequence[Outage],
+        changes: Mapping[str, Sequence[PathChange]],
+        silent: Mapping[str, str],
+    ) -> None:
+        self._san = san
+        self._outages = outages
+        self._changes = changes
+        self._silent = silent
+        harms = (harm for outage in outages for harm in outage.harm or ())
+        self._failures = [harm for harm in harms if harm.kind == IO_FAILED]
+
+    def of_parts(self, only: Collection[str] | None = None) -> Failovers:
+        """Return the last failover of each switch, controller and port, or `only` of those with these ids."""
+        downtimes = self._downtimes()
+        last, never_tested = [], {}
+        for part in _testable(self._san.parts.values()):
+            if only is not None and part.id not in only:
+                continue
+            own = [time for through, times in downtimes.items() if not part.through & ~through for time in times]
+            if failover := self._last(part, own):
+                last.append(failover)
+            else:
+                never_tested[part.id] = self._san.title(part)
+        return Failovers(tuple(last), never_tested)
+
+    def _downtimes(self) -> dict[ConnectionSet, list[Downtime]]:
+        """Return the times of the causes, by the connections that their parts have now."""
+        by_part = defaultdict[str, list[Downtime]](list)
+        stalls = [outage for outage in self._outages if mode_of(outage.id) is Mode.STALLED]
+        for outage in self._outages:
+            cause = CauseId.parse(outage.id)
+            if cause.mode is Mode.DOWN and cause.kind in KINDS and cause.kind not in _NO_FAILOVER:
+                by_part[cause.subject].append(_downtime(outage, stalls))
+        downtimes = defaultdict[ConnectionSet, list[Downtime]](list)
+        for part_id, times in by_part.items():
+            with suppress(NotFound):  # the part is gone
+                downtimes[self._san.named(part_id)[0].through] += times
+        return downtimes
+
+    def _last(self, part: Part, downtimes: Iterable[Downtime]) -> Failover | None:
+        """Return the last failover with I/O, or else the last one."""
+        idle = None
+        for downtime in sorted(downtimes, key=lambda downtime: -downtime.start):
+            failover = self.during(part, downtime)
+            if failover.pause or failover.io_failed or set(failover.not_measured.values()) - {_IDLE}:
+                return failover
+            if failover.not_measured:  # else its node had no LUN through the part
+                idle = idle or failover
+        return idle
+
+    def during(self, part: Part, downtime: Downtime) -> Failover:
+        """Return the figures of a time in which a part was down."""
+        pairs = defaultdict[str, set[Pair]](set)
+        for connection in self._san.connections([part]):
+            if connection.node in downtime.nodes:
+                pairs[connection.node].add((connection.initiator, portal_of(connection.target)))
+        results = {node: self._on_node(node, pairs[node], downtime) for node in in_order(pairs)}
+        pause = longest([result for result in results.values() if isinstance(result, Pause)])
+        reasons = {node: result for node, result in results.items() if isinstance(result, str)}
+        if pause:
+            reasons = {node: reason for node, reason in reasons.items() if reason != _IDLE}
+        failures = (harm for harm in self._failures if pairs.keys() & harm.nodes)
+        return Failover(
+            id=part.id,
+            title=self._san.title(part),
+            start=downtime.start,
+            end=downtime.end,
+            planned=downtime.is_planned,
+            pause=pause,
+            not_measured=reasons,
+            io_failed=any(downtime.reaches(harm.start, harm.end or harm.start) for harm in failures),
+        )
+
+    def _on_node(self, node: str, pairs: set[Pair], downtime: Downtime) -> Pause | str:
+        """Return the longest pause of a node without these connections, or why it is unknown."""
+        changes = [change for change in self._changes.get(node, ()) if downtime.reaches(change.time, change.time)]
+        losses = [change.pause for change in changes if change.lost & pairs]
+        if not losses:
+            return self._silent.get(node, _UNSEEN)
+        # a quick return of the paths proves nothing about their loss
+        returns = [change.pause for change in changes if change.back & pairs] if any(losses) else []
+        return longest([*filter(None, (*losses, *returns))]) or _IDLE
+
+
+def _testable(parts: Collection[Part]) -> list[Part]:
+    """Return the switches, controllers and ports. A fabric stands for switches that hosts cannot tell apart."""
+    of_switches = {part.through for part in parts if part.kind == "switch"}
+    testable = []
+    for part in parts:
+        is_repeated = part.kind == "fabric" and part.through in of_switches
+        if part.kind in _TESTED and part.through and part.id != DIRECT_CABLES and not is_repeated:
+            testable.append(part)
+    return sorted(testable, key=lambda part: (_TESTED.index(part.kind), natural(part.id)))
+
+
+def _downtime(outage: Outage, stalls: Iterable[Outage]) -> Downtime:
+    """Return the time of a cause. A part that falls silent stalls I/O, and fails paths, before it counts as down."""
+    start = outage.start
+    for stall in stalls:
+        if stall.end and abs(stall.end - outage.start) <= _APART_SECONDS and {*stall.nodes} & {*outage.nodes}:
+            start = min(start, stall.start)
+    has_planned_harm = any(times.is_planned for harm in outage.harm or () for times in harm.intervals)
+    return Downtime(start, outage.end, outage.nodes, is_planned=has_planned_harm or outage.severity == "info")
+
+
+def pause_text(failover: Failover) -> str:
+    """Return the pause in words, with the nodes that did not measure it."""
+    nodes_by_reason = defaultdict[str, list[str]](list)
+    for node, reason in failover.not_measured.items():
+        nodes_by_reason[reason].append(node)
+    clauses = [failover.pause.text] if failover.pause else []
+    clauses += [f"not measured on {listed(nodes)} ({reason})" for reason, nodes in nodes_by_reason.items()]
+    return "; ".join(clauses) or "not measured"
