@@ -191,22 +191,23 @@ class Applier:
         async with self._locked():
             attempt = (await asyncio.to_thread(self._files.journal)).attempt
             if attempt is None or attempt.waits:
-                return None
+                return None  # the apply was still running in another process, and has ended
             if why := await self._postpone_rollback():
                 raise Refused(f"a rollback waits: {why}")
             failure = Failed("an apply was interrupted", gone=attempt.daemon_ran and not await self._watch.alive())
             return await self._undo(failure, daemon_ran=attempt.daemon_ran)
 
     async def remove_leftovers(self, wanted: Wanted) -> None:
-        """Remove maps that were in use when their LUNs left the allowlist, unless those are allowed again."""
+        """Try again to remove the maps that were in use when their LUNs left the allowlist, unless these are back."""
         try:
             if not await asyncio.to_thread(self._wwids.leaving):
                 return
             async with self._locked():
                 leaving = await asyncio.to_thread(lambda: self._wwids.leaving() - self._wwids.listed())
-                stay = await self._watch.remove_maps(leaving - wanted.wwids)
+                unwanted = leaving - wanted.wwids
+                stay = await self._watch.remove_maps(unwanted)
                 await asyncio.to_thread(self._wwids.leave, stay | (leaving & wanted.wwids))
-                await asyncio.to_thread(self._forget_names, leaving - stay - wanted.wwids)
+                await asyncio.to_thread(self._forget_names, unwanted - stay)
         except DiskTrouble as error:
             log.warning("maps-stay reason=%s next=trying-again", error)
 
@@ -215,11 +216,11 @@ class Applier:
         state = self._files.journal().applied
         if state is None or not gone:
             return
-        had = Wanted(state.digest, DropIns(state.baseline, state.overrides, names=state.names))
-        left = naming.without(had, gone)
-        if left != had:
-            self._files.write(state.baseline, state.overrides, left.drop_ins.names)
-            self._commit(left, state.remark)
+        applied = Wanted(state.digest, DropIns(state.baseline, state.overrides, names=state.names))
+        remaining = naming.without(applied, gone)
+        if remaining != applied:
+            self._files.write(state.baseline, state.overrides, remaining.drop_ins.names)
+            self._commit(remaining, state.remark)
 
     async def apply(self, wanted: Wanted) -> Outcome:
         """Apply a configuration, or leave the node unchanged. Reports every problem of the node in the result."""
@@ -288,7 +289,9 @@ class Applier:
             return  # these files already wait for the start of multipathd
         self._files.begin(attempt, before.owned, version=before.version)
         self._files.write(wanted.drop_ins.baseline, wanted.drop_ins.overrides, wanted.drop_ins.names)
-        self._wwids.leave(((self._wwids.leaving() - self._wwids.listed()) | before.owned) - wanted.wwids)
+        # the LUNs that leave the allowlist, now or earlier, are noted until their maps are removed
+        still_leaving = self._wwids.leaving() - self._wwids.listed()
+        self._wwids.leave((still_leaving | before.owned) - wanted.wwids)
         self._wwids.sync(wanted.wwids)
 
     def _leave_to_next_start(self, wanted: Wanted) -> Outcome:
@@ -317,7 +320,10 @@ class Applier:
         return Outcome(wanted.digest, remark, stops=remark is not None)
 
     async def _check_values(self, wanted: Wanted) -> str | None:
-        """Return the values that another file on this node overrides. Raises Failed if multipathd rejected one."""
+        """Verify that multipathd uses the new values. Raises Failed if it rejected one.
+
+        Returns a remark if a later file on this node may override them, and None if it uses all.
+        """
         missing = await self._watch.not_applied(wanted.drop_ins)
         if not missing:
             return None
@@ -357,7 +363,10 @@ class Applier:
         return done
 
     async def _postpone_rollback(self) -> str | None:
-        """Restore the drop-ins, and return why multipathd must not read them yet. `recover` then does the rest."""
+        """Begin a rollback by restoring the drop-ins. Return why multipathd must not read them yet, None if it can.
+
+        After a reason, `recover` does the rest later.
+        """
         with contextlib.suppress(DiskTrouble):  # a full disk must not prevent the rollback
             await asyncio.to_thread(self._note_undone)
         await asyncio.to_thread(self._files.restore)

@@ -69,6 +69,14 @@ class Passed(Struct, frozen=True):
     until: float
 
 
+class _Failure(Struct, frozen=True):
+    """This node failed to apply `digest`. If the SAN caused that, it tries again after the `repair`."""
+
+    digest: str | None
+    error: str
+    repair: Repair | None
+
+
 class _HeldBack(Refused):
     """The node keeps its configuration until an admin undoes or accepts a change."""
 
@@ -91,7 +99,7 @@ class Follower:
         self._values = NodeValues(store)
         self._wake = asyncio.Event()
         #: A failure that the store has not taken yet.
-        self._failure: tuple[str | None, str, Repair | None] | None = None
+        self._failure: _Failure | None = None
         self._logged: tuple[str | None, str | None] | None = None
         self._logs = True
         self._waiting = False
@@ -102,7 +110,7 @@ class Follower:
         self._complete: Wanted | None = None
         #: When the node may next try to add pathfleet's default to its files (monotonic).
         self._next_default_at = 0.0
-        self._yields = False
+        self._is_left_to_proxmox = False
         #: The node was removed from the store. Any value would make it a member again, which only its agent may do.
         self._is_removed = False
         self._is_large = Mode(False)
@@ -137,13 +145,16 @@ class Follower:
             tasks.create_task(self._cycles())
 
     async def _listen(self, is_large: bool) -> None:
+        """Start a cycle at each change in the store that can alter the decision of this node."""
         async for change in extras(self._store).file_changes() if is_large else self._store.changes():
             files = _FILES | _DECISIONS if self._is_holding else _FILES
             needs_other_nodes = self._waiting or self._is_removed
-            if change == Change() or change.files & files or (needs_other_nodes and change.nodes):
+            is_unknown_change = change == Change()
+            if is_unknown_change or change.files & files or (needs_other_nodes and change.nodes):
                 self._wake.set()
 
     async def _cycles(self) -> None:
+        """Run a cycle after each wake-up, and at intervals, which are short while something is pending."""
         while True:
             self._wake.clear()
             outcome = await self._cycle()
@@ -192,8 +203,8 @@ class Follower:
 
     async def _cycle(self) -> Outcome | None:
         """Do what is due; return the outcome, None while the node waits for its turn."""
-        # before the configuration, which still allows a LUN until just before it is retired
-        was_retired = await self._retired()
+        # read these before the configuration, which still allows a LUN until just before it is retired
+        was_retired = await self._retired_luns()
         cluster = await rollout_state.look(self._store, all_nodes=False)
         if was_retired and cluster.members.quorate:
             await self._allow_again(was_retired, cluster)
@@ -202,12 +213,13 @@ class Follower:
         outcome = await self._outcome(cluster)
         if outcome:
             await self._remember(outcome, cluster)
-        await self._applier.leftovers.check(_RELOAD_SECONDS, proxmox_configures=self._yields)
+        await self._applier.leftovers.check(_RELOAD_SECONDS, proxmox_configures=self._is_left_to_proxmox)
         # also while waiting, because a node that publishes nothing counts as stopped
         await self._publish(outcome or await self._current())
         return outcome
 
     async def _remember(self, outcome: Outcome, cluster: Cluster) -> None:
+        """Save the cluster's files if the node has applied them, so that it can later detect an unplanned change."""
         files = Files(cluster.content, cluster.overrides)
         is_empty = outcome == Outcome(None)
         if is_empty or outcome.digest == files.digest:
@@ -216,25 +228,29 @@ class Follower:
             except DiskTrouble as error:
                 log.warning("configuration-not-remembered error=%s next=trying-again", error)
 
-    async def _retired(self) -> frozenset[str]:
+    async def _retired_luns(self) -> frozenset[str]:
         with contextlib.suppress(DiskTrouble):  # the outcome has this error
             return await self._applier.retired.luns()
         return frozenset()
 
     async def _allow_again(self, wwids: frozenset[str], cluster: Cluster) -> None:
+        """End the retirement of those LUNs that the allowlist has again for this node."""
         configured = configuration.parse(cluster.content.decode(errors="replace"))
         allowed = [wwid for wwid in wwids if is_allowed(configured, wwid, self._node)]
-        if allowed and await self._is_unplanned(cluster):
+        if not allowed:
+            return
+        if await self._is_unplanned(cluster):
             return  # an old store allows the LUNs that were retired since
-        if allowed and (why := await self._applier.why_wait()):
+        if why := await self._applier.why_wait():  # it needs a reconfigure
             log.warning("luns-stay-retired reason=%s next=trying-again", why)
-        elif allowed:
-            try:
-                await self._applier.retired.lift(allowed)
-            except DiskTrouble as error:
-                log.warning("luns-stay-retired reason=%s next=trying-again", error)
+            return
+        try:
+            await self._applier.retired.lift(allowed)
+        except DiskTrouble as error:
+            log.warning("luns-stay-retired reason=%s next=trying-again", error)
 
     async def _is_unplanned(self, cluster: Cluster) -> bool:
+        """Return whether the node refuses the configuration in the store, or cannot check it."""
         if proxmox.is_active(self._store, cluster.values):
             return False
         try:
@@ -244,8 +260,9 @@ class Follower:
         return False
 
     async def _outcome(self, cluster: Cluster) -> Outcome | None:
+        """Bring the node to the cluster configuration if nothing forbids that. Return None while it must wait."""
         if proxmox.is_active(self._store, cluster.values):
-            return await self._yield()
+            return await self._leave_to_proxmox()
         if self._reporter is not None and self._reporter.exists():
             return await self._unchanged(_BY_PROXMOX)
         if not cluster.members.quorate:
@@ -253,22 +270,28 @@ class Follower:
         try:
             if (recovered := await self._applier.recover()) is not None:
                 log.warning("apply-recovered what=%s", recovered)
-            plan = await self._valid(cluster)
+            plan = await self._wanted_if_valid(cluster)
             await self._refuse_unplanned(plan, cluster)
-            await self._note_failure()
+            await self._report_failure()
             await self._applier.remove_leftovers(plan)
             if await self._applier.has(plan):
                 return Outcome(plan.digest)
             if await self._applier.accepted(plan) and not self._failed_here(plan, cluster):
-                if await self._applier.has(replace(plan, drop_ins=plan.drop_ins.without_default)):
-                    return await self._add_default(plan)
-                log.warning("files-written reason=they were edited, or a rename was confirmed")
-                return await self._apply(plan)
+                return await self._rewrite(plan)
         except DiskTrouble as error:
             return await self._unchanged(f"not applied: {error}")
         except Refused as error:
             return replace(await self._unchanged(str(error)), is_held=isinstance(error, _HeldBack))
-        return None if await self._resume(plan, cluster) else await self._in_turn(plan, cluster)
+        if await self._resume(plan, cluster):
+            return None  # the next cycle reads the resumed rollout
+        return await self._in_turn(plan, cluster)
+
+    async def _rewrite(self, plan: Wanted) -> Outcome:
+        """Write the files of a configuration again. This node has verified it before, so it needs no canary node."""
+        if await self._applier.has(replace(plan, drop_ins=plan.drop_ins.without_default)):
+            return await self._add_default(plan)
+        log.warning("files-written reason=they were edited, or a rename was confirmed")
+        return await self._apply(plan)
 
     async def _add_default(self, plan: Wanted) -> Outcome:
         """Add pathfleet's default to files that an earlier release wrote.
@@ -290,7 +313,7 @@ class Follower:
                 return outcome if outcome.stops else unchanged
         return unchanged
 
-    async def _valid(self, cluster: Cluster) -> Wanted:
+    async def _wanted_if_valid(self, cluster: Cluster) -> Wanted:
         """Return the files of this node. Raises Refused for invalid ones, and names the edit that made them so."""
         try:
             return await self._wanted(cluster)
@@ -305,8 +328,9 @@ class Follower:
         applied_digest = await self._applier.digest()
         if plan.digest == applied_digest:
             self._complete = None
-        if plan.digest == applied_digest or plan == self._complete:
             return
+        if plan == self._complete:
+            return  # it has passed these checks already
         files = Files(cluster.content, cluster.overrides)
         if name := await losses.of_configuration(self._store, files, is_applied=applied_digest is not None):
             raise Refused(
@@ -327,29 +351,30 @@ class Follower:
                 return Outcome(plan.digest)
         return await self._unchanged("not applied: without quorum, the cluster configuration may be outdated")
 
-    async def _yield(self) -> Outcome:
+    async def _leave_to_proxmox(self) -> Outcome:
         """Apply nothing, because Proxmox VE does; return which of pathfleet's files remain."""
         try:
-            if not self._yields:
+            if not self._is_left_to_proxmox:
                 log.info("nothing-is-applied reason=Proxmox VE configures multipath in this cluster")
                 if (recovered := await self._applier.recover()) is not None:
                     log.warning("apply-recovered what=%s", recovered)
-                self._yields = True
+                self._is_left_to_proxmox = True
             return Outcome(await self._applier.installed())
         except (DiskTrouble, Refused) as error:
             return await self._unchanged(str(error))
 
     async def _in_turn(self, plan: Wanted, cluster: Cluster) -> Outcome | None:
+        """Apply if the rollout allows it, or else try to become the canary node. Return None while the node waits."""
         decision = self._turn(plan, cluster)
         if isinstance(decision, Stopped):
             return await self._unchanged(decision.reason)
         if isinstance(decision, Go):
             return await self._apply(plan)
         if (passed := self._passed) and passed.digest == plan.digest and time.monotonic() < passed.until:
-            return passed.outcome
-        heard = cluster.applied(time.time())
+            return passed.outcome  # this node could not try, and leaves the turn to the others for now
+        has_healthy_nodes = any(report.error is None for report in cluster.applied(time.time()).values())
         is_online = (member := cluster.members.nodes.get(self._node)) is not None and member.online
-        if not (is_online or self._is_canary(plan, cluster)) and any(each.error is None for each in heard.values()):
+        if has_healthy_nodes and not is_online and not self._is_canary(plan, cluster):
             return None  # the others would ignore the result of a canary without its agent
         try:
             # hundreds of nodes that poll the lock would overload the store
@@ -362,17 +387,18 @@ class Follower:
         """Apply before all other nodes, unless one did meanwhile; publish the outcome while they still wait."""
         cluster = await rollout_state.look(self._store)
         if await self._wanted(cluster) != plan:
-            return None
+            return None  # the configuration changed while the node waited for the lock
         decision = self._turn(plan, cluster, has_lock=True)
         if isinstance(decision, Stopped):
             return await self._unchanged(decision.reason)
         if not isinstance(decision, Go):
             return None
-        # this node was the canary already and did not report: the configuration may have crashed it
-        again = self._is_canary(plan, cluster)
-        known_why = self._passed is not None and self._passed.digest == plan.digest
+        # If this node was the canary already and did not report, the configuration may have crashed it. It then keeps
+        # the turn, unless it has tried to pass it on for a reason of its own.
+        was_canary = self._is_canary(plan, cluster)
+        has_passed = self._passed is not None and self._passed.digest == plan.digest
         await rollout_state.note_first(self._store, plan.digest, self._node)
-        outcome = await finished(self._apply_first(plan, may_pass=known_why or not again))
+        outcome = await finished(self._apply_first(plan, may_pass=has_passed or not was_canary))
         await self._applier.leftovers.check(_MAPS_SECONDS, proxmox_configures=False)
         await self._publish(outcome)
         return outcome
@@ -393,30 +419,32 @@ class Follower:
         return cluster.roll is not None and (cluster.roll.digest, cluster.roll.first) == (plan.digest, self._node)
 
     def _turn(self, plan: Wanted, cluster: Cluster, *, has_lock: bool = False) -> Turn:
-        if self._failure is not None and self._failure[0] == plan.digest:
-            return Stopped(self._failure[1])
+        if self._failure is not None and self._failure.digest == plan.digest:
+            return Stopped(self._failure.error)
         return turn(plan.digest, self._node, cluster.roll, cluster.applied(time.time()), has_lock=has_lock)
 
     def _failed_here(self, plan: Wanted, cluster: Cluster) -> bool:
         noted = cluster.roll is not None and cluster.roll.digest == plan.digest and self._node in cluster.roll.failed
-        return noted or (self._failure is not None and self._failure[0] == plan.digest)
+        return noted or (self._failure is not None and self._failure.digest == plan.digest)
 
     async def _apply(self, plan: Wanted) -> Outcome:
         return await finished(self._apply_and_note(plan))  # half an apply is worse than a late exit
 
     async def _apply_and_note(self, plan: Wanted) -> Outcome:
+        """Apply, and stop the rollout after a failure that the configuration may have caused."""
         await self._applier.leftovers.before_apply(_MAPS_SECONDS)
         began = time.time()
         outcome = await self._applier.apply(plan)
         if not outcome.stops or outcome.error is None:
             return outcome
-        error, repair = outcome.error, None
-        if outcome.of_maps:
+        error = outcome.error
+        repair = None
+        if outcome.of_maps:  # a fault of the SAN may be the cause instead
             from pathfleet.executor.config import retries  # noqa: PLC0415 - an idle executor needs no model of the SAN
 
             error, repair = await retries.explained(self._store, plan.digest, error, began)
-        self._failure = plan.digest, error, repair
-        await self._note_failure()
+        self._failure = _Failure(plan.digest, error, repair)
+        await self._report_failure()
         return replace(outcome, error=error)
 
     async def _resume(self, plan: Wanted, cluster: Cluster) -> bool:
@@ -432,13 +460,13 @@ class Follower:
         await rollout_state.resume(self._store, plan.digest, self._node)
         return True
 
-    async def _note_failure(self) -> None:
-        """Stop the rollout. If the store fails, the next cycle tries again."""
-        if self._failure is None:
+    async def _report_failure(self) -> None:
+        """Stop the rollout: write this node's failure to the store. If that fails, the next cycle tries again."""
+        failure = self._failure
+        if failure is None:
             return
-        digest, error, repair = self._failure
         try:
-            await rollout_state.note_failure(self._store, digest, self._node, error, repair)
+            await rollout_state.note_failure(self._store, failure.digest, self._node, failure.error, failure.repair)
         except StoreError as trouble:
             log.warning("failure-not-noted error=%s next=trying-again", trouble)
         else:
@@ -458,12 +486,14 @@ class Follower:
             return Outcome(None, f"not applied: {trouble}")
 
     async def _wanted(self, cluster: Cluster) -> Wanted:
+        """Return the files that the cluster configuration gives this node, and keep them for the next report."""
         version = await self._applier.version()
         plan = await asyncio.to_thread(wanted, cluster.content, cluster.overrides, version=version)
         self._plan = replace(plan, renames=cluster.renames.get(self._node, {}))
         return self._plan
 
     async def _publish(self, outcome: Outcome) -> None:
+        """Write the node's report to the store. Also log a new outcome, and show it as the service status."""
         left_out = self._plan.left_out if self._plan.digest == outcome.digest else ()
         kept: tuple[Kept, ...] = ()
         with contextlib.suppress(DiskTrouble):  # the outcome has this error

@@ -48,7 +48,7 @@ class Holding:
         self._saved: Files | None = None
 
     async def remember(self, store: Store, files: Files, *, is_empty: bool) -> None:
-        """Save the files that the node has applied."""
+        """Save the files that the node has applied, to compare later ones with them. `is_empty`: it has none."""
         if files == self._saved:
             return
         followed = await asyncio.to_thread(self._applier.files.followed)
@@ -62,22 +62,25 @@ class Holding:
         self._saved = files
 
     async def unplanned(self, store: Store, files: Files, *, records: bool) -> Held | None:
-        """Return what no command has planned of these files, or None. `records`: add an edit to the record."""
+        """Return the hold if the store is outdated, or if its `files` have an edit that no command planned, else None.
+
+        With `records`, such an edit gets an entry in the record of changes, so that an admin can revert it.
+        """
         self._saved = None
         followed = await asyncio.to_thread(self._applier.files.followed)
         if followed is None or followed.files == files:
             return None  # a new node has nothing to keep
         since = unplanned.since(followed, await losses.changes_of(store), files)
-        if since.is_outdated or (await losses.outdated(store)).keys() & {*losses.CONFIGURATION}:
+        if since.is_outdated or (await losses.outdated(store)).keys() & set(losses.CONFIGURATION):
             return Held(followed.files, files, is_outdated=True)
         if since.planned == files:
-            return None
+            return None  # commands made all changes
         if not (files.content + files.overrides).strip():
-            return None  # the check for lost files has found the decision, which can be without an entry
+            return None  # the check for lost files has found that they are empty on purpose, which can lack an entry
         if records:
             await config_record.note_edit(store, since.planned, files)
             since = unplanned.since(followed, await losses.changes_of(store), files)
-        return Held(since.planned, files, since.edits[-1] if since.edits else None)
+        return Held(since.planned, files, edit=since.edits[-1] if since.edits else None)
 
     async def held(self, store: Store, files: Files, *, records: bool) -> Held | None:
         """Return what is `unplanned`, unless it is a harmless edit. Also raises Refused if its effects are unknown."""

@@ -43,7 +43,10 @@ class _Record(Struct, frozen=True, rename="kebab"):
 
 
 class Leftovers:
-    """`current` has the result of the last reading. A reading that fails is repeated at the next check."""
+    """Watches the values that the kernel or multipathd keeps after their setting is gone.
+
+    `current` has those of the last reading. A reading that fails is repeated at the next check.
+    """
 
     def __init__(self, multipathd: Multipathd, files: Files, sysfs: Sysfs) -> None:
         self.current: tuple[Leftover, ...] = ()
@@ -61,12 +64,16 @@ class Leftovers:
             await self._read(begins_apply=True)
 
     async def check(self, seconds: float, *, proxmox_configures: bool) -> None:
-        """Read the values after the drop-ins have changed, and while one is left."""
+        """Update `current`, and end the queueing that an apply of this node has left behind.
+
+        It reads the values only after the drop-ins have changed, and while one is left.
+        """
         async with self._trying(seconds):
             changed_at = await asyncio.to_thread(self._last_change, proxmox_configures=proxmox_configures)
             if changed_at != self._changed_at:
                 # twice, because multipathd may not have read the files yet
-                self._changed_at, self._readings_due = changed_at, 2
+                self._readings_due = 2
+                self._changed_at = changed_at
             if not (self._readings_due or self.current):
                 return
             queueing = await self._read(proxmox_configures=proxmox_configures)
@@ -78,6 +85,7 @@ class Leftovers:
 
     @contextlib.asynccontextmanager
     async def _trying(self, seconds: float) -> AsyncIterator[None]:
+        """Limit the body to some seconds, and only log its errors, because the next check tries again."""
         try:
             async with asyncio.timeout(seconds):
                 yield
@@ -89,7 +97,8 @@ class Leftovers:
     def _last_change(self, *, proxmox_configures: bool) -> int | None:
         """Return when a drop-in was last replaced, None on a node that the cluster does not configure."""
         with contextlib.suppress(OSError):
-            if not (proxmox_configures or (self._directory / _FILE).exists() or self._files.state.exists()):
+            is_configured = proxmox_configures or (self._directory / _FILE).exists() or self._files.state.exists()
+            if not is_configured:
                 return None
             return (self._files.root / "conf.d").stat().st_mtime_ns
         return 0
@@ -118,7 +127,8 @@ class Leftovers:
             *kernel_values.in_daemon(effective, merged(all_files), merged(cluster_files), waits=bool(pathless)),
         )
         record = replace(last, traces=traces, is_applying=begins_apply)
-        if not (begins_apply or proxmox_configures or journal.digest or self.current):
+        needs_record = begins_apply or proxmox_configures or journal.digest or self.current
+        if not needs_record:
             await asyncio.to_thread(self._save, None)
         elif record != last:
             await asyncio.to_thread(self._save, record)
@@ -138,18 +148,20 @@ class Leftovers:
         return "queue_if_no_path" in map_.features and not any(state in ("running", "live") for state in states)
 
     async def _end_queueing(self, name: str) -> None:
-        """Reload a map, if that is still safe. A reload would resume a suspended one, and hang at a stalled one."""
+        """Reload a map if that is still safe, which ends the queueing that no setting asks for."""
         for map_ in decode(await self._multipathd.ask(f"show map {named(name)} json")):
             paths = [path.dev for group in map_.path_groups for path in group.paths]
             if await stalled_luns(self._sysfs, {map_.uuid: [map_.sysfs, *paths]}):
-                continue
+                continue  # a reload would hang
+            # a reload would resume a suspended map, and fail the I/O of one without a path
             if map_.dm_st == "active" and not await asyncio.to_thread(self._depends_on_queueing, map_):
                 reply = await self._multipathd.ask(f"reload map {named(name)}")
                 log.info("map-reload name=%s reason=no_path_retry is unset ok=%s", name, reply.startswith(b"ok"))
 
     def _load(self) -> _Record:
         """Return the record. Without a valid one, no value counts as that of an apply."""
-        boot, record = "", None
+        boot = ""
+        record = None
         with contextlib.suppress(OSError):
             boot = _BOOT_ID.read_text("ascii").strip()
         with contextlib.suppress(DiskTrouble):
@@ -158,12 +170,12 @@ class Leftovers:
             return _Record(boot=boot)
         if record.boot == boot:
             return record
-        # a boot resets the values, and renumbers the devices
-        return _Record(
-            boot=boot, traces={key: trace for key, trace in record.traces.items() if key.startswith(QUEUEING)}
-        )
+        # a boot resets the values and renumbers the devices; only the traces of queueing, which name a WWID, stay
+        of_queueing = {key: trace for key, trace in record.traces.items() if key.startswith(QUEUEING)}
+        return _Record(boot=boot, traces=of_queueing)
 
     def _save(self, record: _Record | None) -> None:
+        """Write the record, or remove its file for None. Raises DiskTrouble."""
         with told(self._directory, "made"):
             self._directory.mkdir(0o700, parents=True, exist_ok=True)
         with Directory(self._directory, self._files.disk, private=True) as directory:

@@ -60,20 +60,22 @@ class Naming:
         """
         current = seen(self._files, self._sysfs, version or self._files.journal().version)
         gone = map_names.let_go(current, owned, wanted.wwids)
-        found = map_names.after(current, wanted.drop_ins, confirmed=wanted.renames, gone=gone)
-        after = {wwid: new for wwid, (_, new) in found.renamed.items() if wwid in current.maps}
-        return Named(_with(wanted, map_names.render(found.pins)), {**current.maps, **after})
+        names = map_names.after(current, wanted.drop_ins, confirmed=wanted.renames, gone=gone)
+        after = {wwid: new for wwid, (_, new) in names.renamed.items() if wwid in current.maps}
+        return Named(_with_names_file(wanted, map_names.render(names.pins)), {**current.maps, **after})
 
     def complete(self, wanted: Wanted, owned: Collection[str]) -> bool:
         """Check that the drop-in with the names is unchanged and no confirmed rename is due."""
-        applied, found = self._files.journal().applied, self._files.on_disk().names
-        if found != (applied.names if applied else None):
+        applied = self._files.journal().applied
+        on_disk = self._files.on_disk().names
+        if on_disk != (applied.names if applied else None):
             return False
-        pins = map_names.pinned(found) if wanted.renames else {}
-        if not any(pins.get(wwid) == old for wwid, (old, _) in wanted.renames.items()):
+        pins = map_names.pinned(on_disk) if wanted.renames else {}
+        may_have_due_rename = any(pins.get(wwid) == old for wwid, (old, _) in wanted.renames.items())
+        if not may_have_due_rename:
             return True
         try:
-            return self.named(wanted, owned).wanted.drop_ins.names == found
+            return self.named(wanted, owned).wanted.drop_ins.names == on_disk
         except CannotTell:  # no rename is possible now
             return True
 
@@ -93,10 +95,10 @@ class Naming:
 def without(wanted: Wanted, gone: Collection[str]) -> Wanted:
     """Return the wanted configuration without the names of removed maps."""
     pins = map_names.pinned(wanted.drop_ins.names)
-    return _with(wanted, map_names.render({wwid: name for wwid, name in pins.items() if wwid not in gone}))
+    return _with_names_file(wanted, map_names.render({wwid: name for wwid, name in pins.items() if wwid not in gone}))
 
 
-def _with(wanted: Wanted, text: str | None) -> Wanted:
+def _with_names_file(wanted: Wanted, text: str | None) -> Wanted:
     return replace(wanted, drop_ins=replace(wanted.drop_ins, names=text))
 
 
@@ -107,18 +109,20 @@ def seen(files: Files, sysfs: Sysfs, version: str | None = None) -> Seen:
     if kernel is None or len(maps) != len(kernel):
         raise CannotTell("cannot read the names of all maps from /sys/block")
     earlier, later = _local(files)
-    # A setting of releases before 0.9.7. In files that users other than root write, it could name any file.
+    # Releases before 0.9.7 can move the bindings with `bindings_file`. That counts only in the node's own files: in
+    # those that users other than root write, it could name any file.
     own = merged(text for path, text in (earlier | later).items() if path.name not in (*proxmox.DROP_INS, TRIAL))
-    moved = own.get(("defaults", "bindings_file"))
-    bindings = [files.root / _BINDINGS, *([Path(moved)] if moved else [])]
+    bindings = _parse_bindings(_text(files.root / _BINDINGS) or "", version)
+    if moved := own.get(("defaults", "bindings_file")):
+        bindings |= _parse_bindings(_text(Path(moved)) or "", version)
     return Seen(
-        maps,
-        {wwid: name for path in bindings for wwid, name in _bound(_text(path) or "", version).items()},
-        sysfs.other_mapped_names(),
-        tuple(earlier.values()),
-        tuple(later.values()),
-        files.on_disk(),
-        _names(*earlier, *later),
+        maps=maps,
+        bindings=bindings,
+        others=sysfs.other_mapped_names(),
+        earlier=tuple(earlier.values()),
+        later=tuple(later.values()),
+        ours=files.on_disk(),
+        paths=_names(*earlier, *later),
     )
 
 
@@ -151,11 +155,15 @@ def _text(path: Path) -> str | None:
             return None
 
 
-def _bound(text: str, version: str | None) -> dict[str, str]:
-    """Return the names by WWID. The first line of a LUN counts, and since 0.9.7 its lowest name (add_binding)."""
+def _parse_bindings(text: str, version: str | None) -> dict[str, str]:
+    """Return the names by WWID in a bindings file, as this version of multipathd reads it.
+
+    The first line of a LUN counts, and since 0.9.7 its lowest name (add_binding).
+    """
     lines = (line.partition("#")[0].split() for line in text.splitlines())
     bindings = [words for words in lines if len(words) > 1]
-    if (releases([version or ""])[0] or ()) >= (0, 9, 7):
+    release, _ = releases([version or ""])
+    if release and release >= (0, 9, 7):
         bindings.sort(key=lambda words: (len(words[0]), words[0]))
     return {wwid: name for name, wwid, *_ in reversed(bindings)}
 
@@ -189,21 +197,21 @@ async def read_setup(
     bare = Disks(NodeFacts("", 0, disks=disks))
     read_timers = _once_per_session(read_timers or Counters(sysfs).timers, sysfs)
     return Setup(
-        _without_keys(current),
-        tuple(sorted(listed)),
-        tuple(sorted(owned)),
-        luns,
-        {map_.uuid: (map_.vend.strip(), map_.prod.strip()) for map_ in maps},
-        effective,
-        version,
-        {map_.uuid: map_.revision for map_ in maps if map_.revision},
-        await asyncio.to_thread(_paths, sysfs, in_kernel, protocols),
-        await asyncio.to_thread(stranded_maps.among, maps, sysfs),
-        {wwid: bare.candidates(wwid) for wwid in bare.luns},
-        await asyncio.to_thread(lambda: {map_.uuid: _timers(map_, read_timers) for map_ in maps}),
-        (*queued(maps), *await waiting_io.about_to_queue(maps, sysfs)),
-        await waiting_io.blocking_a_reload(maps, sysfs),
-        await asyncio.to_thread(lambda: {map_.uuid: _command_timeouts(map_, sysfs) for map_ in maps}),
+        names=_without_keys(current),
+        listed=tuple(sorted(listed)),
+        owned=tuple(sorted(owned)),
+        luns=luns,
+        arrays={map_.uuid: (map_.vend.strip(), map_.prod.strip()) for map_ in maps},
+        effective=effective,
+        version=version,
+        revisions={map_.uuid: map_.revision for map_ in maps if map_.revision},
+        paths=await asyncio.to_thread(_paths, sysfs, in_kernel, protocols),
+        stranded=await asyncio.to_thread(stranded_maps.among, maps, sysfs),
+        bare={wwid: bare.candidates(wwid) for wwid in bare.luns},
+        timers=await asyncio.to_thread(lambda: {map_.uuid: _timers(map_, read_timers) for map_ in maps}),
+        queued=(*queued(maps), *await waiting_io.about_to_queue(maps, sysfs)),
+        stalled=await waiting_io.blocking_a_reload(maps, sysfs),
+        command_timeouts=await asyncio.to_thread(lambda: {map_.uuid: _command_timeouts(map_, sysfs) for map_ in maps}),
     )
 
 
@@ -225,7 +233,7 @@ def _once_per_session(read_timers: _ReadTimers, sysfs: Sysfs) -> _ReadTimers:
 
 
 def _timers(map_: Map, read_timers: _ReadTimers) -> list[dict[str, float | None]]:
-    """Return the timers of a map's paths. Two equal ones stand for any number."""
+    """Return the timers of a map's paths, None for one that is off. Of equal paths, at most two are kept."""
     paths: list[dict[str, float | None]] = []
     for device in (path.dev for group in map_.path_groups for path in group.paths):
         timers = {name: seconds if seconds < math.inf else None for name, seconds in read_timers(device).items()}
@@ -245,9 +253,10 @@ def _paths(sysfs: Sysfs, maps: Mapping[str, MapDevice], protocols: Mapping[str, 
     return tuple(Paths(devices, *shared) for shared, devices in alike.items())
 
 
-def _without_keys(found: Seen) -> Seen:
-    earlier, later = (tuple(map(without_keys, texts)) for texts in (found.earlier, found.later))
-    baseline, overrides = (text and without_keys(text) for text in (found.ours.baseline, found.ours.overrides))
+def _without_keys(files: Seen) -> Seen:
+    """Return the files without reservation keys, which must not leave the node."""
+    earlier, later = (tuple(map(without_keys, texts)) for texts in (files.earlier, files.later))
+    baseline, overrides = (text and without_keys(text) for text in (files.ours.baseline, files.ours.overrides))
     return replace(
-        found, earlier=earlier, later=later, ours=replace(found.ours, baseline=baseline, overrides=overrides)
+        files, earlier=earlier, later=later, ours=replace(files.ours, baseline=baseline, overrides=overrides)
     )

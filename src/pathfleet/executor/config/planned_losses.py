@@ -45,14 +45,18 @@ class PlannedLosses:
         return {}
 
     def _usable(self, values: Mapping[str, bytes], files: Mapping[str, bytes]) -> dict[str, int]:
+        """Return the usable paths of each LUN whose losses, from the kept report to `values`, a window explains."""
         from pathfleet.core.fabric.planned_loss import planned_losses  # noqa: PLC0415 - an idle executor saves 4 MiB
         from pathfleet.core.view.view import View  # noqa: PLC0415
 
-        before, after, now = View(self._node), View(self._node), time.time()
+        before = View(self._node)
+        after = View(self._node)
+        now = time.time()
         for view, reported in ((before, self._before), (after, values)):
             view.online = {self._node: True}
             view.take({self._node: reported})
             view.take_files(files, now)
             view.update(now)
-        maps, lost = after.matrix.columns[self._node].maps, planned_losses(before.fabric, after.fabric)
+        maps = after.matrix.columns[self._node].maps
+        lost = planned_losses(before.fabric, after.fabric)
         return {wwid: maps[wwid].paths_active for _, wwid in lost if wwid in maps}

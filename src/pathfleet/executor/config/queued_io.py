@@ -96,7 +96,7 @@ async def _may_wait_at_start(queueing_maps: QueueingMaps | None, sysfs: Sysfs) -
 async def why_not_reread(
     multipathd: Multipathd, files: Files, sysfs: Sysfs, *, undone: str | None = None, is_rollback: bool = False
 ) -> str | None:
-    """Return why multipathd must not read the current files, or None. A hung one needs its rollback.
+    """Return why multipathd must not read the current files, which would endanger waiting I/O. None if it can.
 
     `undone` has the settings that it still uses, by default those of a postponed rollback.
     """
@@ -110,22 +110,26 @@ async def why_not_reread(
     except NotRunning:
         return None
     except (CannotTell, DiskTrouble) as error:
-        return None if is_rollback else f"cannot check whether a map queues I/O: {error}"
+        if is_rollback:
+            return None  # a hung multipathd needs its rollback
+        return f"cannot check whether a map queues I/O: {error}"
     return map_changes.waiting_io_at_risk(names, "the previous settings") if names else None
 
 
 async def _endangered_by_rollback(
     multipathd: Multipathd, files: Files, sysfs: Sysfs, maps: Collection[Map], undone: str | None
 ) -> list[str]:
+    """Return the names of the maps whose waiting I/O can fail if the current files replace the `undone` settings."""
     if undone is None:
         attempt = (await asyncio.to_thread(files.journal)).attempt
         undone = attempt.undone if attempt else await asyncio.to_thread(files.undone_trial)
     if undone is None:
-        return []
+        return []  # no rollback is pending
     waiting = {*map_changes.queued(maps), *await waiting_io.about_to_queue(maps, sysfs)}
     if not waiting:
         return []
     seen = await asyncio.to_thread(naming.seen, files, sysfs)
+    # the rollback may bring back the paths of these maps, so they are no reason to wait
     waiting -= await asyncio.to_thread(_repairable, maps, sysfs, seen, undone)
     return await _endangered(_setup(seen, maps, waiting, await multipathd.effective()), DropIns(undone), seen.ours)
 
@@ -134,13 +138,15 @@ def _repairable(maps: Collection[Map], sysfs: Sysfs, seen: Seen, undone: str) ->
     """Return the WWIDs of the maps whose paths the `undone` settings may have failed or hidden."""
     tried = merged((*seen.earlier, *seen.later, undone))
     restored = merged((*seen.earlier, *seen.later, seen.ours.baseline, seen.ours.overrides))
-    can_fail_paths = any(key[-1] in _PATH_KEYWORDS for key, _ in tried.items() ^ restored.items())
+    changed_keywords = {key[-1] for key, _ in tried.items() ^ restored.items()}
+    can_fail_paths = any(keyword in _PATH_KEYWORDS for keyword in changed_keywords)
     without_paths = (map_ for map_ in maps if not any(group.paths for group in map_.path_groups))
     suspects = maps if can_fail_paths else without_paths
     return {map_.uuid for map_ in suspects if waiting_io.has_running_disk(sysfs.map_slaves(map_.sysfs) or (), sysfs)}
 
 
 def _setup(seen: Seen, maps: Collection[Map], waiting: Collection[str], effective: str) -> Setup:
+    """Return as much of the node's setup as `_endangered` needs. `waiting` has the WWIDs with waiting I/O."""
     return Setup(
         seen,
         arrays={map_.uuid: (map_.vend.strip(), map_.prod.strip()) for map_ in maps},

@@ -22,7 +22,10 @@ _STORE_SECONDS: Final = 2.0
 
 
 async def explained(store: Store, digest: str | None, error: str, began: float) -> tuple[str, Repair | None]:
-    """Return the error of an apply with the fault of the SAN that it met, and the repair to await."""
+    """Return the error of an apply that `began` at some time, and the repair after which it is tried again.
+
+    If the apply met a fault of the SAN, the error names that. Otherwise, and after the last retry, the repair is None.
+    """
     try:
         async with asyncio.timeout(_STORE_SECONDS):
             own, roll = await _own_report(store), await rollout_state.read(store)
@@ -32,14 +35,11 @@ async def explained(store: Store, digest: str | None, error: str, began: float) 
     if fault is None:
         return error, None
     retries = roll.retries.get(store.node or "", 0) if roll and roll.digest == digest else 0
+    cause = f"{fault.text} during the change"
     if retries >= len(QUIET_SECONDS):
-        step, repair = "run `pathfleet config apply --retry` after the repair", None
-    else:
-        step, repair = (
-            "it tries again after the repair",
-            Repair(fault.since, QUIET_SECONDS[retries], fault.connections),
-        )
-    return f"{fault.text} during the change; {step} ({error})", repair
+        return f"{cause}; run `pathfleet config apply --retry` after the repair ({error})", None
+    repair = Repair(since=fault.since, quiet_seconds=QUIET_SECONDS[retries], connections=fault.connections)
+    return f"{cause}; it tries again after the repair ({error})", repair
 
 
 async def is_due(store: Store, repair: Repair) -> bool:
@@ -49,17 +49,23 @@ async def is_due(store: Store, repair: Repair) -> bool:
 
 
 async def _own_report(store: Store) -> FabricReport | None:
+    """Return the report of this node's agent about the connections of its maps, None without a valid one."""
     values = await store.values(store.node or "")
     try:
         if value := values.get(report.KEY):  # the agent clears it while the node has namespaces
             return report.decode(value)
-        return _without_nvme(report.decode(value)) if (value := values.get(nvme.FABRIC_KEY)) else None
+        if value := values.get(nvme.FABRIC_KEY):
+            return _without_nvme(report.decode(value))
     except Malformed:
         return None
+    return None
 
 
 def _without_nvme(own: FabricReport) -> FabricReport:
     """Return the report without the outages of namespaces' connections, which cost a map no path."""
-    protocols = [protocol_of(own.initiators[near], own.targets[far]) for near, far, _ in own.nexuses]
-    outages = (replace(each, over=tuple(at for at in each.over if protocols[at] != "nvme")) for each in own.outages)
-    return replace(own, outages=tuple(each for each in outages if each.over))
+    protocols = [protocol_of(own.initiators[initiator], own.targets[target]) for initiator, target, _ in own.nexuses]
+    outages = (
+        replace(outage, over=tuple(index for index in outage.over if protocols[index] != "nvme"))
+        for outage in own.outages
+    )
+    return replace(own, outages=tuple(outage for outage in outages if outage.over))

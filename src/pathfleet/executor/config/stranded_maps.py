@@ -32,11 +32,13 @@ def among(maps: Iterable[Map], sysfs: Sysfs, leaving: Collection[str] = ()) -> t
 
 
 async def why_wait(multipathd: Multipathd, sysfs: Sysfs, *, is_rollback: bool = False) -> str | None:
-    """Return why multipathd must not reconfigure now, None if it can. A hung one needs its rollback."""
+    """Return why multipathd must not reconfigure now, None if it can."""
     try:
         maps = await multipathd.maps()
     except NotRunning:
         return None
     except CannotTell as error:
-        return None if is_rollback else f"cannot check whether a map queues I/O: {error}"
+        if is_rollback:
+            return None  # a hung multipathd needs its rollback
+        return f"cannot check whether a map queues I/O: {error}"
     return map_changes.why_wait(await asyncio.to_thread(among, maps, sysfs))

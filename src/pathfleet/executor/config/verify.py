@@ -80,7 +80,10 @@ class Timing(Struct, frozen=True):
 
 
 def _may_lack(version: str | None, difference: Difference) -> bool:
-    """Return whether a word is one that only some builds of this release have. `config diff` shows the result."""
+    """Return whether multipathd may lack a wanted value, because only some builds of its release have it.
+
+    That does not fail an apply. `config diff` shows the result.
+    """
     if (difference.keyword, difference.effective) == ("flush_on_last_del", "always"):
         return False  # a local value has stayed, and it fails queued I/O
     row = properties.BY_NAME.get(difference.keyword.replace("_", "-"))
@@ -150,12 +153,12 @@ class Watch:
         end = clock() + self._timing.configured
         stay = await self.remove_maps(may_go)
         await self._reconfigure()
-        await self._configured(pid, end - clock())
+        await self._wait_until_configured(pid, end - clock())
         if drop_ins and await self._was_delayed(drop_ins, min(end, clock() + self._timing.settled)):
-            await self._configured(pid, max(end - clock(), 2 * self._timing.steady))
-        losses = await self._losses(before, may_go, names)
-        # last, because some values crash multipathd late
-        await self._configured(pid, self._timing.configured / 10, steady=0)
+            await self._wait_until_configured(pid, max(end - clock(), 2 * self._timing.steady))
+        losses = await self._lasting_losses(before, may_go, names)
+        # check once more, because some values crash multipathd late
+        await self._wait_until_configured(pid, self._timing.configured / 10, steady=0)
         if losses:
             raise Failed(f"maps got worse: {some(losses)}", of_maps=True)
         return stay
@@ -196,16 +199,17 @@ class Watch:
                 await unit.kill()
             if failure.hung or failure.gone:
                 await unit.start()
-            await self._works_again(unit, may_go)
-            return await self._losses(before, (), {})
+            await self._reconfigure_until_alive(unit, may_go)
+            return await self._lasting_losses(before, (), {})
 
-    async def _works_again(self, unit: Unit, may_go: Collection[str]) -> None:
+    async def _reconfigure_until_alive(self, unit: Unit, may_go: Collection[str]) -> None:
+        """Have multipathd read the restored files, and restart it each time it exits. Raises Failed, StoreError."""
         while True:
             try:
-                pid = await self._answering()
+                pid = await self._wait_for_pid()
                 await self.remove_maps(may_go)
                 await self._reconfigure()
-                return await self._configured(pid, self._timing.back)
+                return await self._wait_until_configured(pid, self._timing.back)
             except Failed as error:
                 # systemd may have restarted it with the files that crash it
                 if not error.gone:
@@ -225,23 +229,24 @@ class Watch:
             self._log(f"reason={error}")  # the next steps report the cause
             return frozenset(wwids)
         pathless = {wwid for wwid, verdict in map_changes.verdicts(maps.values()).items() if not verdict.active}
-        refused, why = await self._removed({wwid: map_.name for wwid, map_ in maps.items() if wwid not in pathless})
-        staying = {why: refused, "no usable path for their queued I/O; restore a path first": pathless}
-        self._log(
-            *(
-                f"names={','.join(sorted(maps[wwid].name for wwid in each))} reason={reason}"
-                for reason, each in staying.items()
-                if each
-            )
+        refused, why = await self._try_to_remove(
+            {wwid: map_.name for wwid, map_ in maps.items() if wwid not in pathless}
         )
+        staying_by_reason = {why: refused, "no usable path for their queued I/O; restore a path first": pathless}
+        lines = []
+        for reason, staying in staying_by_reason.items():
+            if staying:
+                lines.append(f"names={','.join(sorted(maps[wwid].name for wwid in staying))} reason={reason}")
+        self._log(*lines)
         return frozenset(refused | pathless)
 
-    async def _removed(self, names: Mapping[str, str]) -> tuple[set[str], str]:
-        """Remove maps, named by WWID; return those that stay, and why."""
-        stay, why = set(names), "they are in use"
+    async def _try_to_remove(self, names: Mapping[str, str]) -> tuple[set[str], str]:
+        """Remove the maps in `names`, which is by WWID. Return the WWIDs that stay, and why."""
+        stay = set(names)
+        why = "they are in use"
         try:
             async with asyncio.timeout(self._timing.removed):
-                for wwid, name in sorted(names.items(), key=lambda each: each[1]):
+                for wwid, name in sorted(names.items(), key=lambda pair: pair[1]):
                     if await self._multipathd.remove_map(name):
                         stay.remove(wwid)
         except TimeoutError:
@@ -258,7 +263,7 @@ class Watch:
                 log.warning("maps-stay %s next=trying-again", reason)
 
     async def _reconfigure(self) -> None:
-        """Request it. The next steps show whether multipathd accepted the request. Raises Failed."""
+        """Request a reconfigure. Later steps show whether multipathd accepted it. Raises Failed."""
         try:
             await self._multipathd.reconfigure()
         except NeedsRoot as error:
@@ -268,29 +273,32 @@ class Watch:
         except CannotTell as error:
             log.debug("reconfigure-unanswered reason=%s", error)
 
-    async def _answering(self) -> int:
+    async def _wait_for_pid(self) -> int:
+        """Return multipathd's process id as soon as it responds. The caller sets the deadline."""
         while True:
             try:
                 return await self.pid()
             except (NotRunning, CannotTell):
                 await asyncio.sleep(self._timing.pause)
 
-    async def _configured(self, pid: int, seconds: float, *, steady: float | None = None) -> None:
-        """Return when the process stays configured. Raises Failed if it exits, hangs or takes too long."""
+    async def _wait_until_configured(self, pid: int, seconds: float, *, steady: float | None = None) -> None:
+        """Wait at most `seconds` until the process has been idle for `steady` seconds. Raises Failed otherwise."""
         clock = asyncio.get_running_loop().time
-        end, steady = clock() + seconds, self._timing.steady if steady is None else steady
-        since: float | None = None
+        end = clock() + seconds
+        if steady is None:
+            steady = self._timing.steady
+        idle_since: float | None = None
         while True:
-            busy = await self._busy(pid)
-            since = None if busy else since or clock()
-            if since is not None and clock() - since >= steady:
+            busy = await self._why_busy(pid)
+            idle_since = None if busy else idle_since or clock()
+            if idle_since is not None and clock() - idle_since >= steady:
                 return
             if clock() > end:
                 # a process in an endless loop can still answer this query, which needs no lock
                 raise Failed(f"multipathd did not read its configuration within {seconds:.3g} s: {busy}", hung=True)
             await asyncio.sleep(self._timing.pause)
 
-    async def _busy(self, pid: int) -> str | None:
+    async def _why_busy(self, pid: int) -> str | None:
         """Return why the process is not configured, None if it is. Raises Failed if it exited."""
         try:
             try:
@@ -306,10 +314,13 @@ class Watch:
             raise Failed(f"multipathd exited with this configuration and restarted as process {state.pid}", gone=True)
         return None if state.configured else "it is still busy"
 
-    async def _losses(
+    async def _lasting_losses(
         self, before: Mapping[str, Verdict], may_go: Collection[str], names: Mapping[str, str]
     ) -> tuple[str, ...]:
-        """Return the maps that did not recover in time. Raises Failed if they cannot be read."""
+        """Wait for the maps to recover. Return a phrase for each that stays worse than `before`, or has a wrong name.
+
+        Raises Failed if the maps cannot be read.
+        """
         clock = asyncio.get_running_loop().time
         end = clock() + self._timing.settled
         while True:
@@ -331,10 +342,11 @@ class Watch:
     async def _worse(
         self, before: Mapping[str, Verdict], now: Mapping[str, Verdict], may_go: Collection[str]
     ) -> tuple[str, ...]:
-        found = map_changes.worse(before, now, may_go=may_go)
-        if not (found and self._planned):
-            return found
-        # a report with more paths is older than the loss
+        """Return a phrase for each map that is gone or lost paths, unless a maintenance window explains that."""
+        losses = map_changes.worse(before, now, may_go=may_go)
+        if not (losses and self._planned):
+            return losses
         usable = await self._planned.usable()
+        # a report that has more paths than multipathd is older than the loss, and so does not explain it
         planned = {wwid for wwid, paths in usable.items() if wwid in now and 0 < paths <= now[wwid].active}
         return map_changes.worse(before, now, may_go={*may_go, *planned})

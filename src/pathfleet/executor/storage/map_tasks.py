@@ -108,7 +108,10 @@ class MapWork:
         return self._lvm.avoiding(wwids, (lun.uuid for lun in luns if isinstance(lun, Namespace)))
 
     async def _queueing(self, luns: list[Map], only: str | None = None) -> set[str]:
-        """Return the LUNs without a path that is ready now, also those that multipathd does not list."""
+        """Return the LUNs whose I/O would queue, because no path is ready now. `only` limits the check to one LUN.
+
+        This includes maps that only the kernel has, and that multipathd does not list.
+        """
         verdicts = [judge(lun, Facts()) for lun in luns if only in (None, lun.uuid)]
         kernel = await asyncio.to_thread(self._lun.mapped)
         # try the paths that multipathd calls usable, and all paths of a map that only the kernel has
@@ -118,7 +121,7 @@ class MapWork:
         return failed.union(await may_queue(paths, self._lun.completes_io))
 
     async def _stalled(self, luns: list[Map], queueing: Collection[str] = (), only: str | None = None) -> set[str]:
-        """Return the LUNs whose I/O stands still. It does not wait for those that are known to be `queueing`."""
+        """Return the LUNs whose I/O stands still, except those known to be `queueing`. `only` limits it to one LUN."""
         kernel = await asyncio.to_thread(self._lun.mapped)
         devices = {wwid: (map_.dm, *(map_.slaves or ())) for wwid, map_ in kernel.items()}
         devices |= {lun.uuid: (lun.sysfs, *_usable_paths(lun)) for lun in luns}
@@ -186,7 +189,7 @@ class MapWork:
         return MapUse(found.device, found.size, found.paths, None, await self.holders(found.device), links)
 
     async def use(self, wwid: str) -> MapUse:
-        """Return what `openers` does, with the volume groups of a usable map, or else with the stale disks."""
+        """Return a LUN's map and users, with its volume groups if it is usable, and otherwise with its stale disks."""
         use = await self.openers(wwid)
         if use.device is None:
             return replace(use, stale=await self._stale(wwid, use.paths, self._lun.is_stale))
@@ -249,7 +252,10 @@ class MapWork:
         return (*users, *await asyncio.to_thread(self._hidden_users, device, parts, counts))
 
     def _hidden_users(self, device: str, parts: tuple[str, ...], counts: Mapping[str, int]) -> tuple[Holder, ...]:
-        """Return the user that only the open `counts` of a map and its partitions show."""
+        """Return a holder if the map or a partition is open more often than its partitions explain, else nothing.
+
+        `counts` has how often the kernel has each device open.
+        """
         for name in (device, *parts):
             known = len(parts) if name == device else 0  # each partition holds its map once
             if (count := counts.get(name, 0) - known) > 0:
@@ -381,7 +387,7 @@ class MapWork:
         for wwid, names in self._lun.disks().items():
             path = self._lun.path(names[0])
             count = native_paths.get(wwid, len(names))
-            lun = SeenLun(wwid, path.size, count, has_map=wwid in maps, new=wwid not in before, hctl=path.hctl)
+            lun = SeenLun(wwid, path.size, paths=count, has_map=wwid in maps, new=wwid not in before, hctl=path.hctl)
             new_paths = 0 if lun.new else len(set(names).difference(before[wwid]))
             luns.append(replace(lun, model=self._lun.model(path.device), new_paths=new_paths))
         return tuple(luns)

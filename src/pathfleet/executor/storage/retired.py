@@ -49,7 +49,7 @@ class Retirements:
                     await asyncio.sleep(_AGAIN_SECONDS)
                 tree = reading.of_output(await self._multipathd.effective())
         except NotRunning:
-            return ()
+            return ()  # it reads the blacklist when it starts
         except CannotTell as error:
             return (f"cannot check whether multipathd has read {retired.FILE}: {error}",)
         if any(hit.sure for hit in blacklist.hidden(tree, [wwid])):
