@@ -12,12 +12,12 @@ from pathfleet.store import Store
 
 async def note_removal(store: Store, kind: str, name: str) -> None:
     """Record that an object, such as a `storage`, has existed. Call it before the removal. Raises StoreError."""
-    await record.note_retired(store, _key(kind, name))
+    await record.note_removed(store, _key(kind, name))
 
 
 async def hint_for_gone(store: Store, kind: str, name: str, known: Collection[str]) -> str:
     """Return the hint for an object to remove that does not exist. Raises NotFound for a likely typo, StoreError."""
-    if _key(kind, name) in await record.retired_luns(store):
+    if _key(kind, name) in await record.removed_objects(store):
         return ""  # it was removed before, so this is a repeat
     if meant := typed_names.misspelled(name, known):
         raise NotFound(f"{kind} {name[:100]!r} does not exist, nothing was changed (did you mean {meant}?)")

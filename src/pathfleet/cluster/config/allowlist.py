@@ -46,15 +46,15 @@ async def plan_addition(
     for typed in (name, *others):
         wwid = await _wwid(store, seen, typed)
         if wwid in allowed and properties.items() <= allowed[wwid].items():
-            continue
+            continue  # its entry has these properties already
         new[wwid] = dict(properties)
-        having = _having(seen, wwid)
+        having = _nodes_with_lun(seen, wwid)
         if not having:
-            if wwid == typed:
+            if wwid == typed:  # it is no alias and no name of a map, but may be a label
                 refuse_label(typed, (await live.look(store)).labels)
-            unseen.append(_unseen(seen, typed))
+            unseen.append(_unseen_text(seen, typed))
         elif "nodes" not in properties:
-            nodes, note = _expected(seen, having)
+            nodes, note = _nodes_property(seen, having)
             new[wwid] |= {"nodes": nodes} if nodes else {}
             notes.append(note)
     if not new:
@@ -82,36 +82,36 @@ async def check_seen(
     unseen = []
     partly_seen: dict[str, list[str]] = {}
     for wwid, values in added.items():
-        having = _having(seen, wwid)
+        having = _nodes_with_lun(seen, wwid)
         if not having:
             unseen.append(wwid)
-        elif "nodes" not in values and (nodes := _expected(seen, having)[0]):
+        elif "nodes" not in values and (nodes := _nodes_property(seen, having)[0]):
             partly_seen.setdefault(nodes, []).append(wwid)
     for nodes, wwids in partly_seen.items():
         warn(f"only {nodes} can see {listed(wwids)}; if that is intended, add `nodes: {nodes}` to the file")
     if not unseen:
         return {}
     others = f". The same applies to {listed(unseen[1:])}" if len(unseen) > 1 else ""
-    return {unseen[0]: _unseen(seen, unseen[0]) + others}
+    return {unseen[0]: _unseen_text(seen, unseen[0]) + others}
 
 
 async def _wwid(store: Store, seen: LunsSeen, name: str) -> str:
     """Return the WWID for a WWID, an alias in the configuration, or the name of a map."""
     names = [(lun.wwid, lun.alias) for lun in seen.luns]
-    if not any(name in pair for pair in names):
-        names += (
-            pair for values in (await store.all_values()).values() for pair in lun_list.map_names(values).items()
-        )
+    if not any(name in pair for pair in names):  # neither a WWID nor an alias, so try the maps in the reports
+        for values in (await store.all_values()).values():
+            names += lun_list.map_names(values).items()
     return typed_names.lun(name, names)
 
 
-def _having(seen: LunsSeen, wwid: str) -> list[str]:
+def _nodes_with_lun(seen: LunsSeen, wwid: str) -> list[str]:
     """Return the nodes that have a disk or a map of the LUN."""
     by_node = next((lun.nodes for lun in seen.luns if lun.wwid == wwid), {})
     return [node for node, there in by_node.items() if there.disks or there.map]
 
 
-def _unseen(seen: LunsSeen, name: str) -> str:
+def _unseen_text(seen: LunsSeen, name: str) -> str:
+    """Return the message for a LUN that no node sees, with a similar name and the nodes that did not respond."""
     silent = f"; {', '.join(seen.silent)} did not respond" if seen.silent else ""
     hint = typed_names.lun_hint(name, ((lun.wwid, lun.alias) for lun in seen.luns if not lun.allowed))
     return (
@@ -120,7 +120,7 @@ def _unseen(seen: LunsSeen, name: str) -> str:
     )
 
 
-def _expected(seen: LunsSeen, having: list[str]) -> tuple[str | None, str | None]:
+def _nodes_property(seen: LunsSeen, having: list[str]) -> tuple[str | None, str | None]:
     """Return the value of `nodes` for the LUN, or None to leave it unset, with a note for the admin."""
     if seen.silent:
         node, why = next(iter(seen.silent.items()))

@@ -46,8 +46,12 @@ def name_of_user(number: int) -> str:
 def written_by(name: str | None = None, *, comment: str | None = None, node: str | None = None) -> Iterator[None]:
     """Set the author or the comment of all changes in the body. A value that is not given stays."""
     before = _current.get()
-    name, comment = name and name[:NAME_LIMIT], (comment or "").strip()[:COMMENT_LIMIT] or None
-    token = _current.set(Author(name or before.name, comment or before.comment, node or before.node))
+    new = Author(
+        name=(name or "")[:NAME_LIMIT] or before.name,
+        comment=(comment or "").strip()[:COMMENT_LIMIT] or before.comment,
+        node=node or before.node,
+    )
+    token = _current.set(new)
     try:
         yield
     finally:

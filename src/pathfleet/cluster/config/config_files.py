@@ -98,6 +98,7 @@ async def plan_files(store: Store, before: Current, files: Files, *, digest: str
 
 
 async def _examined(store: Store, before: Current, after: Current, *, strict: bool = False) -> Plan:
+    """Return the plan from `before` to `after`, with its warnings and dangers. `strict` is as for `examined`."""
     await namespaces.refuse_properties(store, before.configuration, after.configuration)
     planned = await asyncio.to_thread(examined, before, after, await published(store), strict=strict)
     return replace(planned, dangers=await dangers_of(store, before, after))
@@ -115,6 +116,7 @@ async def plan_removal(store: Store, name: str, *, digest: str | None = None) ->
 
 
 async def _refuse_label(store: Store, name: str) -> None:
+    """Raise NotFound if the name is only the label of a LUN, which does not work for changes."""
     from pathfleet.cluster.view import live  # noqa: PLC0415 - only a name that is not configured needs the view
     from pathfleet.core.fabric.answers.lookup import refuse_label  # noqa: PLC0415
 
@@ -170,21 +172,23 @@ async def storages_losing_luns(store: Store, before: Current, after: Current) ->
 
 async def users(store: Store) -> dict[str, list[str]]:
     """Return the storages on each LUN, also those whose volume group Proxmox VE found there. Raises StoreError."""
-    found, known = await consumers(store), (await storages(store)).values()
-    for wwid, group in proxmox_report.groups(await store.all_values()) if extras(store).may_have_proxmox else ():
-        names = found.setdefault(wwid, [])
-        names += [each.id for each in known if each.vgname == group and each.id not in names]
-    return found
+    by_lun = await consumers(store)
+    known = (await storages(store)).values()
+    if extras(store).may_have_proxmox:
+        for wwid, group in proxmox_report.groups(await store.all_values()):
+            names = by_lun.setdefault(wwid, [])
+            names += [storage.id for storage in known if storage.vgname == group and storage.id not in names]
+    return by_lun
 
 
 async def consumers(store: Store) -> dict[str, list[str]]:
     """Return the storages that name each LUN as their base, including disabled ones. Raises StoreError."""
     known = await storages(store)
-    found: dict[str, list[str]] = {}
+    by_lun: dict[str, list[str]] = {}
     for storage in known.values():
         if wwid := storagecfg.lun_below(known, storage.base):
-            found.setdefault(wwid, []).append(storage.id)
-    return found
+            by_lun.setdefault(wwid, []).append(storage.id)
+    return by_lun
 
 
 async def storages(store: Store) -> Mapping[str, Storage]:
@@ -210,7 +214,8 @@ async def write(store: Store, planned: Plan, *, no_canary: bool = False, confirm
         for name in (*changed, *([renames.FILE] if confirmed else [])):
             await locks.enter_async_context(store.lock(name))
         # the first write detects its own conflict, but the others must not fail after it
-        await _refuse_changed(store, {name: changed[name][1] for name in [*changed][0 if confirmed else 1 :]})
+        later_files = list(changed) if confirmed else list(changed)[1:]  # confirmed renames are written first
+        await _refuse_changed(store, {name: changed[name][1] for name in later_files})
         if confirmed or FILE in changed:  # the confirmations of an alias that changes must end
             await rollout_state.confirm(store, confirmed, after.configuration.aliases)
         async with recorded(store, before.files, after.files, reverts=planned.reverts):
@@ -231,6 +236,7 @@ async def write(store: Store, planned: Plan, *, no_canary: bool = False, confirm
 
 
 async def _refuse_changed(store: Store, revisions: Mapping[str, str | None]) -> None:
+    """Raise Conflict if one of these files no longer has its revision."""
     for name, revision in revisions.items():
         if _revision(await store.read(name)) != revision:
             raise _conflict(name)
@@ -238,9 +244,11 @@ async def _refuse_changed(store: Store, revisions: Mapping[str, str | None]) -> 
 
 def refuse_stale(name: str, digest: str, expected: str | None) -> None:
     """Raise Conflict if the client has read another digest of `name`."""
-    if expected is not None and len(expected) == SHORT_DIGEST:
+    if expected is None:
+        return
+    if len(expected) == SHORT_DIGEST:
         digest = digest[:SHORT_DIGEST]
-    if expected is not None and expected != digest:
+    if expected != digest:
         raise _conflict(name, f": its digest is {digest}, not {expected}")
 
 

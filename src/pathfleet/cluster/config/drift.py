@@ -76,7 +76,7 @@ class ClusterDrift(Struct, frozen=True, rename="kebab"):
 
 
 #: With more nodes, it takes too long to query each at every look.
-_BRIEFLY: Final = 64
+_BRIEF_NODE_LIMIT: Final = 64
 _DIFFERS: Final = "but effective values differ: see `pathfleet config diff`"
 _OUTRANKS: Final = "it has files of pathfleet, which outrank those of Proxmox VE: run `pathfleet config migrate`"
 _TOO_OLD: Final = "it keeps the files of pathfleet, and needs Proxmox VE 9.3 or later to apply changes"
@@ -106,33 +106,47 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
     if current.proxmox_configures:
         rows = {name: _row_by_proxmox(name, *report, now) for name, report in reports.items()}
     else:
-        rows = _with_waits({name: _row(name, *report, digest, now) for name, report in reports.items()}, known, digest)
-    is_worth_asking = len(rows) <= _BRIEFLY and (digest or current.proxmox_configures)
+        rows = _with_waits(
+            {name: _row_by_executor(name, *report, digest, now) for name, report in reports.items()}, known, digest
+        )
+    is_worth_asking = len(rows) <= _BRIEF_NODE_LIMIT and (digest or current.proxmox_configures)
     if ask is not None and (is_worth_asking or not briefly):
-        which = [name for name, row in rows.items() if row.state is Standing.APPLIED or not briefly]
-        compared = await _compared(current, which, ask)
-        for name in which:
-            rows[name] = found = _with_differences(rows[name], compared[name])
-            if briefly and found.state is Standing.DRIFTED:
-                rows[name] = replace(found, state=Standing.APPLIED, reason=_DIFFERS)
+        rows |= await _compared_rows(current, rows, ask, briefly=briefly)
     if current.proxmox_configures:
         change_age = now - await _changed_at(store)
-        rows = {name: _unless_outdated(row, change_age) for name, row in rows.items()}
+        rows = {name: _pending_if_outdated(row, change_age) for name, row in rows.items()}
     return ClusterDrift(digest, list(rows.values()), current.proxmox_configures)
 
 
+async def _compared_rows(
+    current: Current, rows: Mapping[str, NodeDrift], ask: Ask, *, briefly: bool
+) -> dict[str, NodeDrift]:
+    """Return the rows of the nodes that `look` compares, with their differences."""
+    nodes = [name for name, row in rows.items() if row.state is Standing.APPLIED or not briefly]
+    compared = await _compared(current, nodes, ask)
+    new_rows = {}
+    for node in nodes:
+        row = _with_differences(rows[node], compared[node])
+        if briefly and row.state is Standing.DRIFTED:  # scripts wait for `applied` at the end of a rollout
+            row = replace(row, state=Standing.APPLIED, reason=_DIFFERS)
+        new_rows[node] = row
+    return new_rows
+
+
 async def _compared(current: Current, nodes: Iterable[str], ask: Ask) -> dict[str, _Compared | str]:
-    def of(answer: Effective, node: str | None) -> _Compared:
-        drop_ins = current.drop_ins(answer.version, node)
+    """Query the effective values. Return by node the differences and the outranked settings, or else the error."""
+
+    def compare(answer: Effective, variant: str | None) -> _Compared:
+        drop_ins = current.drop_ins(answer.version, variant)
         return drift.differences(drop_ins, answer.text), drift.by_devices(drop_ins, answer)
 
     answers, errors = await asked(nodes, ask)
-    # most nodes give the same answer
-    cases = {node: (each, current.variant_of(node)) for node, each in answers.items()}
-    found = await asyncio.to_thread(lambda: {each: of(*each) for each in {*cases.values()}})
+    # most nodes give the same answer, so compare each case only once
+    cases = {node: (answer, current.variant_of(node)) for node, answer in answers.items()}
+    results = await asyncio.to_thread(lambda: {case: compare(*case) for case in set(cases.values())})
     return {
         **{node: str(error) for node, error in errors.items()},
-        **{node: found[each] for node, each in cases.items()},
+        **{node: results[case] for node, case in cases.items()},
     }
 
 
@@ -145,26 +159,34 @@ async def effective(
     """
     text, version = await multipathd.effective(), await multipathd.version()
     maps = await (read_maps or multipathd.maps)()
-    luns = (MappedLun(each.uuid, each.name, model_of(each)) for each in maps)
+    luns = (MappedLun(map_.uuid, map_.name, model_of(map_)) for map_ in maps)
     return Effective(text, version, tuple(sorted(luns, key=lambda lun: lun.wwid)))
 
 
-def _row(name: str, member: Member, values: Mapping[str, bytes], digest: str | None, now: int) -> NodeDrift:
+def _row_by_executor(
+    name: str, member: Member, values: Mapping[str, bytes], digest: str | None, now: int
+) -> NodeDrift:
+    """Return the state of a node by the report of its executor. `digest` is that of the wanted configuration."""
     if applied.KEY not in values:
         reason = "it has not reported its configuration; pathfleet-executor has not run there"
         return NodeDrift(name, Standing.UNKNOWN, reason=reason)
     try:
-        said = applied.decode(values[applied.KEY])
+        report = applied.decode(values[applied.KEY])
     except Malformed as error:
         return NodeDrift(name, Standing.UNKNOWN, reason=str(error))
-    age = now - said.time
-    row = NodeDrift(name, _state(said, digest), said.digest, said.error, age, left_out=said.left_out, kept=said.kept)
-    doubt = _doubt(member, age, "its executor")
-    return (
-        replace(row, reason=remark(said.leftovers) or None)
-        if doubt is None
-        else replace(row, state=Standing.UNKNOWN, reason=doubt)
+    age = now - report.time
+    row = NodeDrift(
+        name,
+        _state(report, digest),
+        report.digest,
+        error=report.error,
+        age=age,
+        left_out=report.left_out,
+        kept=report.kept,
     )
+    if (doubt := _doubt(member, age, "its executor")) is not None:
+        return replace(row, state=Standing.UNKNOWN, reason=doubt)
+    return replace(row, reason=remark(report.leftovers) or None)
 
 
 async def _changed_at(store: Store) -> int:
@@ -179,23 +201,27 @@ async def _changed_at(store: Store) -> int:
 
 
 def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now: int) -> NodeDrift:
-    """Return the state by the report of Proxmox VE. It does not contain the configuration of the node."""
+    """Return the state of a node on which Proxmox VE applies the configuration. Its report has no digest."""
     from pathfleet.core.matrix import published  # noqa: PLC0415 - it loads all kinds of reports
 
-    ours, theirs = _row(name, member, values, None, now), published.read(values).proxmox
-    if ours.state is Standing.PENDING:
+    ours = _row_by_executor(name, member, values, digest=None, now=now)  # the node should have no files of pathfleet
+    theirs = published.read(values).proxmox
+    if ours.state is Standing.PENDING:  # it still has them
         return replace(ours, reason=_OUTRANKS if proxmox.active_on({name: values}) else _TOO_OLD, kept=())
     if theirs is None:
         return NodeDrift(name, Standing.UNKNOWN, reason=_NO_REPORT)
-    age, error = now - theirs.report.time, theirs.published.apply_error
+    age = now - theirs.report.time
+    error = theirs.published.apply_error
     if doubt := _doubt(member, age, "pvestatd"):
         return NodeDrift(name, Standing.UNKNOWN, age=age, reason=doubt)
-    if ours.state is Standing.DRIFTED and not error:
+    if error:
+        return NodeDrift(name, Standing.FAILED, error=error.strip(), age=age)
+    if ours.state is Standing.DRIFTED:  # the kernel or multipathd keeps an old value
         return NodeDrift(name, Standing.DRIFTED, age=age, reason=ours.reason)
-    return NodeDrift(name, Standing.FAILED if error else Standing.APPLIED, None, error and error.strip(), age)
+    return NodeDrift(name, Standing.APPLIED, error=error, age=age)
 
 
-def _unless_outdated(row: NodeDrift, change_age: int) -> NodeDrift:
+def _pending_if_outdated(row: NodeDrift, change_age: int) -> NodeDrift:
     """Return a node as pending if its report precedes the last change, unless multipathd has the new values."""
     if row.state in (Standing.PENDING, Standing.UNKNOWN) or (row.age or 0) <= change_age:
         return row
@@ -204,15 +230,17 @@ def _unless_outdated(row: NodeDrift, change_age: int) -> NodeDrift:
     return replace(row, state=Standing.PENDING, error=None, reason=_NOT_SINCE)
 
 
-def _state(said: Applied, digest: str | None) -> Standing:
-    if said.error is not None:
-        return Standing.PENDING if said.waits else Standing.FAILED
-    if said.digest != digest:
+def _state(report: Applied, digest: str | None) -> Standing:
+    """Return the state that a current report shows, if the cluster wants the configuration `digest`."""
+    if report.error is not None:
+        return Standing.PENDING if report.waits else Standing.FAILED
+    if report.digest != digest:
         return Standing.PENDING
-    return Standing.DRIFTED if said.leftovers else Standing.APPLIED
+    return Standing.DRIFTED if report.leftovers else Standing.APPLIED
 
 
 def _doubt(member: Member, age: int, writer: str) -> str | None:
+    """Return why a node's report does not count, None if it does. `writer` names the program that writes it."""
     if member.online is None:
         return "it is unknown whether the node is online: the cluster store has no quorum, or does not respond"
     if not member.online:

@@ -30,9 +30,10 @@ async def needs_consent(store: Store, node: str, setup: Setup, planned: Files, e
 
     A bad time is no reason, because a node waits itself while an apply would do harm. Raises StoreError.
     """
+    # build the plan that a command would have shown, from the setup and the report of this node alone
     after = Current().with_files(edited)
     plan = Plan(Current().with_files(planned), after, always_asks=after.wanted_digest is None)
-    effects = await asyncio.to_thread(Writer(plan).effects, {node: setup}, {}, None)
+    effects = await asyncio.to_thread(Writer(plan).effects, {node: setup}, confirmed={}, naming=None)
     hidden = (HiddenOn([node], {wwid: wwid}, cause) for wwid, cause in effects[node].hidden.items())
     view = View(node)
     view.online = {node: True}
@@ -40,7 +41,7 @@ async def needs_consent(store: Store, node: str, setup: Setup, planned: Files, e
     view.update(time.time())
     # a hidden map needs consent whatever its users are, so no node is queried for them
     harm = await map_users.harm(store, cast("Nodes", None), {}, effects, {}, columns=view.matrix.columns)
-    decision = change_plan.decide(plan, Review(hidden=tuple(hidden)), harm, (), ())
+    decision = change_plan.decide(plan, Review(hidden=tuple(hidden)), harm, renames=(), warnings=())
     return bool(decision.objections or decision.question)
 
 

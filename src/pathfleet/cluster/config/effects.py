@@ -84,12 +84,21 @@ async def preview(
     diff = await asyncio.to_thread(plan.diff)
     review, harm = await _examine(store, nodes, plan, naming)
     after = plan.after
-    digests = after.digest, after.overrides_digest, after.combined_digest
     offer = [_IMPORT] if review.replaced and not plan.is_import else []
     warnings = *plan.warnings, *map(str, review.replaced), *offer, *review.warnings
     chosen = choose(review) if choose else review.renames
     decision = await asyncio.to_thread(change_plan.decide, plan, review, harm, chosen, warnings)
-    return Changed(False, *digests, diff, warnings, review, by_proxmox=after.proxmox_configures, plan=decision)
+    return Changed(
+        written=False,
+        digest=after.digest,
+        overrides_digest=after.overrides_digest,
+        combined_digest=after.combined_digest,
+        diff=diff,
+        warnings=warnings,
+        review=review,
+        by_proxmox=after.proxmox_configures,
+        plan=decision,
+    )
 
 
 async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -> tuple[Review, Harm]:
@@ -106,7 +115,7 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
     by_node = await asyncio.to_thread(writer.effects, setups, confirmed, naming)
     nodes_by_lun = _nodes_by_lun(setups)
     _refuse_taken_aliases(by_node, nodes_by_lun)
-    estimated = await _by_last_reports(store, plan, errors) if errors else {}
+    estimated = await _estimated_effects(store, plan, errors) if errors else {}
     renaming = by_node if writer.can_keep_names else by_node | estimated  # Proxmox VE renames on silent nodes too
     renamed = await map_users.of_renamed(store, nodes, {node: there.renames for node, there in renaming.items()})
     hidden = _hidden(setups, by_node)
@@ -127,7 +136,7 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
         dangers={node: there.dangers for node, there in by_node.items() if there.dangers},
         cautions=(*bad_time.warnings, *harm.dangers, *harm.unchecked),
         implied=writer.implied_renames(renamed, errors),
-        initramfs=await _with_initramfs(store, plan, setups),
+        initramfs=await _nodes_with_outdated_initramfs(store, plan, setups),
         hidden=hidden,
         replaced=replaced,
         values=_changed_values(setups, by_node),
@@ -171,6 +180,7 @@ def _with_lun_names(
         maps = {wwid: lun_names.get(wwid, name) for wwid, name in setup.names.maps.items()}
         if maps != setup.names.maps and by_node[node].effects:
             relabeled[node] = replace(setup, names=replace(setup.names, maps=maps))
+    # effects are finished sentences, so find them again as if the maps had these names
     worded = dict(by_node)
     for node, again in writer_of(plan).effects(relabeled, {}, None).items():
         about_names = (effect for effect in by_node[node].effects if effect.about == "names")
@@ -179,7 +189,7 @@ def _with_lun_names(
     return worded
 
 
-async def _with_initramfs(store: Store, plan: Plan, setups: Mapping[str, Setup]) -> tuple[str, ...]:
+async def _nodes_with_outdated_initramfs(store: Store, plan: Plan, setups: Mapping[str, Setup]) -> tuple[str, ...]:
     """Return the nodes whose `wwids` grows and is in their initramfs. No other file of a rollout is copied there."""
     if plan.before.content == plan.after.content:
         return ()
@@ -232,7 +242,7 @@ def _losing_all_paths(hidden: Collection[HiddenOn]) -> dict[str, dict[str, str]]
     return names
 
 
-async def _by_last_reports(store: Store, plan: Plan, silent: Collection[str]) -> dict[str, Effects]:
+async def _estimated_effects(store: Store, plan: Plan, silent: Collection[str]) -> dict[str, Effects]:
     """Estimate the effects on nodes that do not respond, as if only the cluster allowed its LUNs there."""
     values = await store.all_values()
     allowed = tuple(plan.before.configuration.wwids)

@@ -31,7 +31,7 @@ async def read(store: Store) -> tuple[Current, Notes]:
 
 
 async def read_to_export(store: Store) -> tuple[Current, Notes]:
-    """Return the same as `read`. Also raises Refused while a node holds back an edit, because the file may be cut."""
+    """Return the same as `read`. Also raises Refused while a node holds back an edit, which may have cut a file."""
     files, stored = await read(store)
     for node, value in sorted((await values_with(store, applied.KEY)).items()):
         with suppress(Malformed):  # an invalid report is a problem of its node

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from pathfleet.core.config import configuration, properties
 from pathfleet.core.config.importing import merge, proposal
 from pathfleet.core.config.importing.proposal import Left
 from pathfleet.core.config.language import effective
-from pathfleet.core.config.node_setup import NodeFiles, Source
+from pathfleet.core.config.node_setup import NodeFiles, Setup, Source
 from pathfleet.core.config.releases import Release, releases
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.text import typed_names
@@ -33,7 +33,10 @@ class Import(Struct, frozen=True):
 
 
 def with_policy(files: NodeFiles, printed: str) -> NodeFiles:
-    """Return the files after the `find_multipaths` that multipathd prints, because distributions have own defaults."""
+    """Return the files, preceded by the `find_multipaths` in `printed`, the effective configuration of multipathd.
+
+    The files may not set it, and distributions have their own defaults.
+    """
     policy = effective.of_text(printed).get(("defaults", "find_multipaths"), properties.STRICT)
     if policy == properties.STRICT:
         return files
@@ -62,7 +65,7 @@ async def plan(
     if current.proxmox_configures:
         merged = merge.for_proxmox(merged, current.configuration)
     if platform_of(store).may_configure_multipath:
-        merged = await _fitted(store, nodes, merged, current)
+        merged = await _fitted_to_proxmox(store, nodes, merged, current)
     planned = await config_files.plan_both(store, current, merge.text(merged, current.text), merged.overrides)
     planned = replace(
         planned,
@@ -74,11 +77,15 @@ async def plan(
     return Import(planned, merged.left)
 
 
-async def _fitted(store: Store, nodes: Nodes | None, merged: proposal.Proposal, current: Current) -> proposal.Proposal:
+async def _fitted_to_proxmox(
+    store: Store, nodes: Nodes | None, merged: proposal.Proposal, current: Current
+) -> proposal.Proposal:
     """Return a proposal whose new entries Proxmox VE 9.3 expects only where their LUNs are."""
     new = {wwid: values for wwid, values in merged.wwids.items() if wwid not in current.configuration.wwids}
     examined = (await live.look(store)).view.examined(time.time())
-    setups = (await ask(nodes, typed_names.in_order(examined.columns), ReadSetup()))[0] if nodes and new else {}
+    setups: Mapping[str, Setup] = {}
+    if nodes and new:
+        setups, _ = await ask(nodes, typed_names.in_order(examined.columns), ReadSetup())
     changes = fit(new, examined, setups, is_final=False, guests=await platform_of(store).guests())
     wwids = {wwid: values for wwid, values in merged.wwids.items() if wwid not in changes.left_out}
     warnings = [*merged.warnings, *changes.warnings]
@@ -93,19 +100,25 @@ async def _fitted(store: Store, nodes: Nodes | None, merged: proposal.Proposal, 
 
 
 def _proposal(files: NodeFiles, without: Collection[str], oldest: Release | None) -> proposal.Proposal:
+    """Return what to import from the files, except for retired LUNs and those `without`.
+
+    `oldest` is the oldest release of multipath-tools in the cluster.
+    """
     whole = proposal.propose(files, oldest=oldest)
-    if gone := sorted(files.retired.intersection(whole.wwids)):
-        notes = (f"LUN {wwid} was retired, so it is left out; `pathfleet config lun add` allows it" for wwid in gone)
+    if retired := sorted(files.retired.intersection(whole.wwids)):
+        notes = (
+            f"LUN {wwid} was retired, so it is left out; `pathfleet config lun add` allows it" for wwid in retired
+        )
         files = replace(files, warnings=(*files.warnings, *notes))
-    if not (without or gone):
+    if not (without or retired):
         return whole
     known = [(wwid, values.get("alias")) for wwid, values in whole.wwids.items()]
-    wwids = typed_names.luns([*without], known, parameter="without")
+    excluded = typed_names.luns([*without], known, parameter="without")
     unknown = [
         f"--without: there is no LUN {wwid!r} to import{typed_names.lun_hint(wwid, known)}"
-        for wwid in wwids
+        for wwid in excluded
         if wwid not in whole.wwids
     ]
     return proposal.propose(
-        replace(files, warnings=(*files.warnings, *unknown)), without=[*wwids, *gone], oldest=oldest
+        replace(files, warnings=(*files.warnings, *unknown)), without=[*excluded, *retired], oldest=oldest
     )

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config import allowlist, config_files, export, node_lists
 from pathfleet.cluster.config.plan import Current, NotesChange, Plan, check, trimmed
-from pathfleet.cluster.config.record import retired_luns
+from pathfleet.cluster.config.record import removed_objects
 from pathfleet.cluster.fabric import notes
 from pathfleet.cluster.storage.lun_list import Ask
 from pathfleet.cluster.view import live
@@ -38,10 +38,10 @@ async def plan(store: Store, ask: Ask, file: Description, *, digest: str | None 
         after = await _with_luns(store, after, file.luns, warnings)
     if file.custom is not None:
         after = await _with_custom(store, after, file.custom, warnings)
-    # last, because Proxmox VE has them in the custom text
-    defaults = (
-        before.defaults if file.defaults is None else described_settings.defaults(file.defaults, before.defaults)
-    )
+    # the defaults come last, because Proxmox VE has them in the custom text
+    defaults = before.defaults
+    if file.defaults is not None:
+        defaults = described_settings.defaults(file.defaults, defaults)
     if defaults != after.defaults:
         unset = after.defaults.keys() - defaults.keys()
         changed = dict(sorted(defaults.items() - after.defaults.items()))
@@ -56,11 +56,12 @@ async def plan(store: Store, ask: Ask, file: Description, *, digest: str | None 
     notes_change = await _notes_change(store, file, stored, after.configuration, warnings)
     was = export.described(before, stored)
     becomes = export.described(planned.after, notes_change.after if notes_change else stored)
+    removes_something = bool(Counter(_entries(was)) - Counter(_entries(becomes)))
     return replace(
         planned,
         warnings=(*planned.warnings, *dict.fromkeys(warnings)),
         dangers=(*planned.dangers, *(f"line {line_of(wwid)}: {dangers[wwid]}" for wwid in luns if wwid in dangers)),
-        always_asks=bool(Counter(_entries(was)) - Counter(_entries(becomes))),
+        always_asks=removes_something,
         no_change="the cluster already matches the file",
         notes=notes_change,
         own_diff=_diff(was, becomes),
@@ -70,7 +71,7 @@ async def plan(store: Store, ask: Ask, file: Description, *, digest: str | None 
 async def _undone_retirements(store: Store, before: Configuration, after: Configuration) -> dict[str, str]:
     """Return a danger for each retired LUN that would get a map again, because the file may be older than that."""
     dangers = {}
-    for wwid in after.wwids.keys() & await retired_luns(store):
+    for wwid in after.wwids.keys() & await removed_objects(store):
         if wwid not in before.wwids:
             dangers[wwid] = (
                 f"LUN {wwid} was retired; delete its entry from the file, or bring it back with"
@@ -92,6 +93,7 @@ async def _undone_retirements(store: Store, before: Configuration, after: Config
 async def _with_luns(
     store: Store, files: Current, given: Mapping[str, Mapping[str, str]], warnings: list[str]
 ) -> Current:
+    """Return the files with exactly the `given` LUNs. Adds to `warnings` each unknown node of a changed entry."""
     old = files.configuration.wwids
     members = (await store.members()).nodes
     spelled = {
@@ -103,7 +105,10 @@ async def _with_luns(
 
 
 async def _with_custom(store: Store, files: Current, given: str, warnings: list[str]) -> Current:
-    """Return the files with another custom text. On Proxmox VE, they then lack the defaults."""
+    """Return the files with the `given` custom text, in which hidden reservation keys are restored. Raises BadLine.
+
+    On Proxmox VE, the defaults are part of that text, so the caller must set them again.
+    """
     lines_before = line_of(given)  # the text begins below `custom: |`
     if lines := hidden_keys.lines_with_keys(given):
         raise BadLine(lines_before + lines[0], f"{described_settings.NO_KEYS}; write `{reservations.HIDDEN}` instead")
@@ -111,7 +116,7 @@ async def _with_custom(store: Store, files: Current, given: str, warnings: list[
     if text == trimmed(files.custom):
         return files
     warnings += [f"line {lines_before + line} becomes a comment, because the cluster has no key" for line in lacking]
-    # empty lines give the findings the numbers of the file
+    # with empty lines in front, the findings get the line numbers of the loaded file
     in_place = replace(files, overrides_content=("\n" * lines_before + text).encode())
     for finding in check(in_place, await config_files.published(store)):
         if finding.severity == "error":
@@ -132,7 +137,7 @@ async def _notes_change(
     graph = seen.fabric.graph(stored)
     after = described_notes.loaded(graph, file, luns)
     edit = partial(described_notes.moved_on, stored, after)
-    preview = Consent(dry_run=True)
+    preview = Consent(dry_run=True)  # it changes nothing, and keeps the plan
     await notes.edit_by_admin(store, seen, edit, preview)
     if preview.plan is None or preview.plan.no_change:
         return None
@@ -141,7 +146,7 @@ async def _notes_change(
 
 
 def _diff(was: Description, becomes: Description) -> tuple[str, ...]:
-    """Return the difference in the words of the file. The files of the nodes lack names, and show keys."""
+    """Return the difference in the form of the exported file, because the files of nodes lack names and show keys."""
     if was == becomes:
         return ()
     old_lines = description.text(was).splitlines()

@@ -40,17 +40,18 @@ _TOO_MANY: Final = "the change affects too many maps"
 async def of_renamed(store: Store, nodes: Nodes, renamed: Mapping[str, Collection[Kept]]) -> tuple[Rename, ...]:
     """Return the renames of some maps by node, with the users of each map. Raises StoreError."""
     maps = {node: {kept.wwid: kept.name for kept in of_node} for node, of_node in renamed.items()}
-    found = await _usages(store, nodes, maps, by_name=True)
+    usages = await _usages(store, nodes, maps, by_name=True)
     renames = []
     for node, of_node in renamed.items():
         for kept in of_node:
-            usage = found[kept.wwid, kept.name]
+            usage = usages[kept.wwid, kept.name]
             guests = tuple(reference.guest.title for reference in usage.configured if reference.guest.node == node)
             renames.append(Rename(node, kept.wwid, kept.name, kept.wanted, tuple(_on_node(usage, node)), guests))
     return tuple(renames)
 
 
 def _on_node(usage: Usage, node: str) -> Iterator[str]:
+    """Yield in words the users of a map on one node, and why there may be unknown ones."""
     yield from map(str, usage.holders.get(node, ()))
     yield from (str(seen) for seen in usage.last_seen if seen.node == node and seen.named)
     for reference in usage.configured:
@@ -65,17 +66,17 @@ async def harm(
     store: Store,
     nodes: Nodes,
     hidden: Mapping[str, Mapping[str, str]],
-    found: Mapping[str, Effects],
+    replied: Mapping[str, Effects],
     estimated: Mapping[str, Effects],
     *,
     columns: Mapping[str, Column],
 ) -> Harm:
     """Return what a change does to the users of maps. Raises StoreError.
 
-    `hidden` has by node and WWID the names of the maps that may lose all paths. `found` are the effects on the nodes
-    that responded, and `estimated` those on the others.
+    `hidden` has by node and WWID the names of the maps that may lose all paths. `replied` are the effects on the
+    nodes that responded, and `estimated` those on the others.
     """
-    everywhere = {**found, **estimated}
+    everywhere = {**replied, **estimated}
     touched = {node: there.steered.union(there.hidden) for node, there in everywhere.items()}
     if not any(touched.values()):
         return Harm()
@@ -92,7 +93,7 @@ async def harm(
     disturbs = bool(affected) or has_unknown_users or alters_queueing
     if len(affected) > _AFFECTED:
         affected[_AFFECTED:] = [f"{len(affected) - _AFFECTED} more"]
-    return Harm(tuple(dangers), tuple(unchecked), tuple(affected), disturbs)
+    return Harm(dangers=tuple(dangers), unchecked=tuple(unchecked), affected=tuple(affected), disturbs=disturbs)
 
 
 def _name(column: Column | None, wwid: str) -> str:
@@ -153,18 +154,24 @@ async def _usages(
     store: Store, nodes: Nodes, maps: Mapping[str, Mapping[str, str]], *, by_name: bool
 ) -> dict[tuple[str, str], Usage]:
     """Return the users of maps by WWID and name. `by_name`: only guests that refer to the name count."""
-    on: dict[tuple[str, str], list[str]] = {}
+    nodes_by_map: dict[tuple[str, str], list[str]] = {}
     for node, names in maps.items():
-        for map_ in names.items():
-            on.setdefault(map_, []).append(node)
-    if not on:
+        for wwid, name in names.items():
+            nodes_by_map.setdefault((wwid, name), []).append(node)
+    if not nodes_by_map:
         return {}
-    targets = [Target((wwid,), tuple(where), name if by_name else None) for (wwid, name), where in on.items()]
-    count = sum(total <= _CHECKED_MAPS for total in accumulate(map(len, on.values())))
-    limited = _Limited(nodes, [*dict.fromkeys(wwid for wwid, _ in on)][:_QUERIED_LUNS])
-    found = await guard.who_may_use(store, cast("Nodes", limited), targets[:count])
-    found += [Usage(target, unread=(_TOO_MANY,)) for target in targets[count:]]
-    return dict(zip(on, found, strict=True))
+    targets = [
+        Target(luns=(wwid,), nodes=tuple(where), map_name=name if by_name else None)
+        for (wwid, name), where in nodes_by_map.items()
+    ]
+    # two limits bound the work: the guard checks only the first maps, and nodes are queried about even fewer LUNs
+    running_totals = accumulate(len(where) for where in nodes_by_map.values())
+    checked_count = sum(total <= _CHECKED_MAPS for total in running_totals)
+    wwids = list(dict.fromkeys(wwid for wwid, _ in nodes_by_map))
+    limited = _Limited(nodes, wwids[:_QUERIED_LUNS])
+    usages = await guard.who_may_use(store, cast("Nodes", limited), targets[:checked_count])
+    usages += [Usage(target, unread=(_TOO_MANY,)) for target in targets[checked_count:]]
+    return dict(zip(nodes_by_map, usages, strict=True))
 
 
 class _Limited:

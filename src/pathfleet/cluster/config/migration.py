@@ -85,12 +85,13 @@ class Planned(Struct, frozen=True):
         return f"Proxmox VE has the whole configuration{rest}"
 
 
-def _reasons_for_names(found: Migration) -> Iterator[str]:
-    for node, renames in found.renames.items():
+def _reasons_for_names(moved: Migration) -> Iterator[str]:
+    """Yield why each renamed map gets its new name, and how to keep the old one."""
+    for node, renames in moved.renames.items():
         for kept in renames:
-            why = "its LUN will have no entry" if kept.wwid in found.left_out else cause(found.content, node, kept)
+            why = "its LUN will have no entry" if kept.wwid in moved.left_out else cause(moved.content, node, kept)
             yield f"on {node}, map {kept.name} gets the name {kept.wanted}, because {why}"
-    if any(found.renames.values()):
+    if any(moved.renames.values()):
         yield "to keep a name, first set it as `alias` of the LUN in /etc/multipath.conf of the node"
 
 
@@ -119,29 +120,37 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
     older = await proxmox.older_nodes(store)
     examined = (await live.look(store)).view.examined(time.time())
     fitting = partial(fit, examined=examined, setups=setups, is_final=True, guests=await platform_of(store).guests())
-    found = migration(before.text, before.overrides, setups, fitting)
-    after = replace(before, content=found.content.encode(errors="surrogateescape"))
-    if found.overrides != before.overrides:
-        after, _ = replace(after, overrides_content=found.overrides.encode()).as_stored(before)
-    found = replace(found, renames={node: each for node, each in found.renames.items() if node not in older})
-    left = [node for node, setup in setups.items() if setup.names.ours != DropIns()]
+    moved = migration(before.text, before.overrides, setups, fitting)
+    after = replace(before, content=moved.content.encode(errors="surrogateescape"))
+    if moved.overrides != before.overrides:
+        after, _ = replace(after, overrides_content=moved.overrides.encode()).as_stored(before)
+    # nodes with an older Proxmox VE keep the files of pathfleet, and with them the names of their maps
+    moved = replace(moved, renames={node: maps for node, maps in moved.renames.items() if node not in older})
+    with_drop_ins = [node for node, setup in setups.items() if setup.names.ours != DropIns()]
     staying = {node: str(error) for node, error in errors.items()}
-    staying |= {node: _TOO_OLD for node in left if node in older}
-    changed, handing = Plan(before, after), tuple(node for node in left if node not in older)
-    against = await cautions(store) if changed.changes or handing else BadTime()
-    renames = await of_renamed(store, nodes, found.renames)
-    seen = await asyncio.to_thread(_review, after, {node: setups[node] for node in handing})
+    staying |= {node: _TOO_OLD for node in with_drop_ins if node in older}
+    handing_over = tuple(node for node in with_drop_ins if node not in older)
+    change = Plan(before, after)
+    bad_time = await cautions(store) if change.changes or handing_over else BadTime()
     return Planned(
-        changed, found, handing, staying, (*found.remarks, *against.warnings), renames, seen, against.reasons
+        plan=change,
+        migration=moved,
+        nodes=handing_over,
+        staying=staying,
+        cautions=(*moved.remarks, *bad_time.warnings),
+        renames=await of_renamed(store, nodes, moved.renames),
+        review=await asyncio.to_thread(_review, after, {node: setups[node] for node in handing_over}),
+        reasons=bad_time.reasons,
     )
 
 
 def _review(after: Current, setups: Mapping[str, Setup]) -> Review:
-    found = {
+    """Return the new values and the dangers on the nodes that remove their drop-ins."""
+    by_node = {
         node: of_migration(setup, Configured(after.drop_ins(None, node), frozenset(after.luns(node).wwids)))
         for node, setup in setups.items()
     }
-    return Review(together(found), dangers={node: there.dangers for node, there in found.items() if there.dangers})
+    return Review(together(by_node), dangers={node: there.dangers for node, there in by_node.items() if there.dangers})
 
 
 async def carry_out(
@@ -167,14 +176,15 @@ async def migrate(store: Store, nodes: Nodes, planned: Planned, tell: Tell) -> N
 
 
 async def _migrate(store: Store, nodes: Nodes, planned: Planned, tell: Tell) -> None:
+    """Give both files to Proxmox VE, and then let the nodes remove the drop-ins of pathfleet."""
     before, after = planned.plan.before, planned.plan.after
     # The overrides first, because Proxmox VE removes the defaults from multipath.cfg when it writes that.
     for changed in (replace(before, overrides_content=after.overrides_content), after):
         plan = Plan(await config_files.read(store), changed)
         if plan.before.files != changed.files:
             await proxmox_change.write(store, nodes, plan, tell)
-    renames = {node: {kept.wwid: kept.wanted for kept in found} for node, found in planned.migration.renames.items()}
-    for group in (planned.nodes[:1], planned.nodes[1:]):
+    renames = {node: {kept.wwid: kept.wanted for kept in maps} for node, maps in planned.migration.renames.items()}
+    for group in (planned.nodes[:1], planned.nodes[1:]):  # a canary node, then all others
         answers, errors = await asked(group, lambda node: nodes.do(node, HandOver(renames.get(node, {}))))
         for node in answers:
             kept = "paths, and have the announced names" if renames.get(node) else "names and paths"

@@ -21,8 +21,10 @@ async def is_native(store: Store, wwid: str) -> bool:
 
     # the last reports count, however old they are
     columns = [column.judge(node, None, column.read(values), 0) for node, values in (await store.all_values()).items()]
-    is_mapped = any(wwid in each.dm.maps for each in columns)
-    return not is_mapped and any(wwid in each.nvme.maps or wwid in each.nvme.had for each in columns)
+    is_mapped = any(wwid in node_column.dm.maps for node_column in columns)
+    return not is_mapped and any(
+        wwid in node_column.nvme.maps or wwid in node_column.nvme.had for node_column in columns
+    )
 
 
 async def refuse_properties(store: Store, before: Configuration, after: Configuration) -> None:

@@ -21,10 +21,10 @@ async def resolved(
 
 
 def spelled(known: Collection[str], values: Mapping[str, str], warn: Callable[[str], None]) -> dict[str, str]:
-    """Return what `resolved` does, for a cluster of the `known` nodes."""
+    """Return properties whose `nodes` are spelled as the `known` ones. An unknown node stays, with a warning."""
     if not values.get("nodes"):
         return {**values}
-    names = dict.fromkeys(typed_names.node(each.strip(), known) for each in values["nodes"].split(","))
+    names = dict.fromkeys(typed_names.node(typed.strip(), known) for typed in values["nodes"].split(","))
     for name in names:
         if known and name not in known:
             warn(f"the cluster has no node {name[:63]!r}{typed_names.hint(name, known)}")

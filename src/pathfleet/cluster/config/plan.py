@@ -254,25 +254,32 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
     configured = after.configuration
     is_edited = before.overrides_content != after.overrides_content
     warnings = [
-        f"custom configuration, line {found.line}: {found.message}"
-        for found in findings
-        if is_edited or found.code != "hides-by-name"
+        f"custom configuration, line {finding.line}: {finding.message}"
+        for finding in findings
+        if is_edited or finding.code != "hides-by-name"  # that warning comes only with an edit of the overrides
     ]
     after, differences = after.as_stored(before)
     warnings += differences
-    for problems, outcome in zip((configured.problems, configured.skipped), after.outcomes, strict=True):
-        warnings += [f"{FILE}, line {problem.line}: {problem.message}; {outcome}" for problem in problems]
-    warnings += [*_risky(before.configuration, configured), *_twins(before.configuration, configured)]
+    if_invalid, if_skipped = after.outcomes
+    warnings += [f"{FILE}, line {error.line}: {error.message}; {if_invalid}" for error in configured.problems]
+    warnings += [f"{FILE}, line {skipped.line}: {skipped.message}; {if_skipped}" for skipped in configured.skipped]
+    warnings += [*_risky(before.configuration, configured), *_case_warnings(before.configuration, configured)]
+    warnings += _version_warnings(after, configured, known)
+    return Plan(before, after, tuple(warnings))
+
+
+def _version_warnings(files: Current, configured: Configuration, known: Published) -> Iterator[str]:
+    """Yield the settings that the multipath-tools of some nodes lack, or have only as a backport."""
     versions = _versions(known)
     for version in sorted({*versions.values()}, key=lambda version: version or ""):
-        names = ", ".join(name for name in versions if versions[name] == version)
-        warnings += [f"{sentence} (on {names})" for sentence in after.drop_ins(version).left_out]
-        warnings += [
-            f"`{name}` works only if multipath-tools {version} have it as a backport;"
-            f" check `pathfleet config diff` (on {names})"
-            for name in _backported(configured, version)
-        ]
-    return Plan(before, after, tuple(warnings))
+        nodes = ", ".join(node for node in versions if versions[node] == version)
+        for sentence in files.drop_ins(version).left_out:
+            yield f"{sentence} (on {nodes})"
+        for name in _backported(configured, version):
+            yield (
+                f"`{name}` works only if multipath-tools {version} have it as a backport;"
+                f" check `pathfleet config diff` (on {nodes})"
+            )
 
 
 def _backported(configured: Configuration, version: str | None) -> list[str]:
@@ -288,12 +295,12 @@ def _backported(configured: Configuration, version: str | None) -> list[str]:
 
 def _refuse_taken_alias(findings: Collection[Diagnostic], before: Current, known: Published) -> None:
     """Reject an alias that the overrides give to another LUN, because then nodes would apply nothing."""
-    taken = [found for found in findings if found.code == "alias-repeated"]
+    taken = [finding for finding in findings if finding.code == "alias-repeated"]
     # an older conflict does not prevent other changes
     old = check(before, known) if taken else ()
-    for found in taken:
-        if found not in old:
-            raise BadRequest({"alias": f"custom configuration, line {found.line}: {found.message}"})
+    for finding in taken:
+        if finding not in old:
+            raise BadRequest({"alias": f"custom configuration, line {finding.line}: {finding.message}"})
 
 
 def _risky(before: Configuration, after: Configuration) -> Iterator[str]:
@@ -316,10 +323,13 @@ def _settings(configured: Configuration) -> set[tuple[str, str, str]]:
     return {(name, value, place) for place, values in places.items() for name, value in values.items()}
 
 
-def _twins(before: Configuration, after: Configuration) -> Iterator[str]:
-    first: dict[str, str] = {}
+def _case_warnings(before: Configuration, after: Configuration) -> Iterator[str]:
+    """Yield a warning for each new pair of WWIDs that differ only in letter case."""
+    first_spellings: dict[str, str] = {}
     for wwid in after.wwids:
-        if (other := first.setdefault(wwid.lower(), wwid)) != wwid and not {wwid, other} <= before.wwids.keys():
+        other = first_spellings.setdefault(wwid.lower(), wwid)
+        is_old_pair = wwid in before.wwids and other in before.wwids
+        if other != wwid and not is_old_pair:
             yield (
                 f"the WWIDs {other} and {wwid} differ only in letter case; multipathd uses only the settings of the"
                 " one that the disks have, see `pathfleet config lun list`"
@@ -327,12 +337,12 @@ def _twins(before: Configuration, after: Configuration) -> Iterator[str]:
 
 
 def check(current: Current, known: Published) -> tuple[Diagnostic, ...]:
-    """Return the findings in the overrides, with regard to the LUNs and the reports of the nodes."""
+    """Return the errors and warnings in the overrides, given the LUNs and the nodes' versions and arrays."""
     configured = current.configuration
-    reported: dict[str, str] = {}
+    reported_arrays: dict[str, str] = {}
     for info in filter(None, known.values()):
-        reported = {**info.arrays, **reported}
-    known_arrays = {wwid: array for wwid in configured.wwids if (array := arrays.array_of(wwid, reported))}
+        reported_arrays = {**info.arrays, **reported_arrays}
+    known_arrays = {wwid: array for wwid in configured.wwids if (array := arrays.array_of(wwid, reported_arrays))}
     findings = lint(
         current.overrides,
         versions=sorted({version for version in _versions(known).values() if version}),

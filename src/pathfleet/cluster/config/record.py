@@ -46,10 +46,12 @@ async def settled(store: Store) -> Record:
     """Return the record, whose last change is the one that left the current files. Raises Malformed, StoreError."""
     file = await store.read(record.FILE)
     for _ in range(_TRIES):
-        now, earlier = await files(store), file
-        if (file := await store.read(record.FILE)) == earlier:
+        earlier = file
+        current_files = await files(store)
+        file = await store.read(record.FILE)
+        if file == earlier:  # no writer came between the reads, so the record and the files belong together
             break
-    return record.settled(record.decode(file.content if file else None), now, int(time.time()))
+    return record.settled(record.decode(file.content if file else None), current_files, int(time.time()))
 
 
 @asynccontextmanager
@@ -74,27 +76,33 @@ async def recorded(
             yield
     except BaseException as error:  # includes an interruption by the user
         rejected = isinstance(error, _REJECTIONS)
-        await _end(store, lambda found, now: record.failed(found, change, before, after, now, rejected=rejected))
+        await _end(
+            store, lambda changes, current: record.failed(changes, change, before, after, current, rejected=rejected)
+        )
         raise
-    await _end(store, lambda found, now: record.written(found, change, before, after, now), _END_SECONDS)
+    await _end(store, lambda changes, current: record.written(changes, change, before, after, current), _END_SECONDS)
 
 
 async def note(store: Store, text: str) -> None:
     """Record an action that changes no file, such as an accepted loss, with the current author. Raises StoreError."""
     change = _entry(store, text[:COMMENT_LIMIT], None)
-    await _change(store, lambda found, now: record.added(found, change, now, now))
+    await _change(store, lambda changes, current: record.added(changes, change, current, current))
 
 
 async def note_edit(store: Store, before: Files, edited: Files) -> None:
     """Record that another program changed the files, so that a revert undoes only that. Raises StoreError."""
 
-    def add(changes: Record, now: Files) -> Record:
+    def add(changes: Record, current: Files) -> Record:
+        if current != edited:
+            return changes  # the files have changed again
         latest = next((change for change in reversed(changes.changes) if not change.is_action), None)
-        if now != edited or (latest and latest.after == now.digest):
-            return changes
-        if changes.digest in (None, now.digest):  # the record began after the edit
-            return record.appended(changes, Change(0, int(time.time()), "", ""), before, now)
-        return record.settled(changes, now, int(time.time()))
+        if latest and latest.after == current.digest:
+            return changes  # the edit has its entry already
+        if changes.digest in (None, current.digest):
+            # the record began after the edit, so only the caller has the earlier files
+            return record.appended(changes, _entry_without_author(), before, current)
+        # the record still expects the earlier files, and adds the step from those to the current ones
+        return record.settled(changes, current, int(time.time()))
 
     await _change(store, add)
 
@@ -103,23 +111,26 @@ async def note_accepted(store: Store, before: Files, edited: Files) -> None:
     """Record an edit as a change of the current author. Raises Conflict if the files are others now; StoreError."""
     change = _entry(store, author().comment, f"accepted: {record.summary(before, edited)}")
 
-    def add(changes: Record, now: Files) -> Record:
-        if now != edited:
+    def add(changes: Record, current: Files) -> Record:
+        if current != edited:
             raise Conflict("the configuration has changed again, and nothing was accepted; run the command again")
-        return record.appended(record.settled(changes, now, change.time), change, before, now)
+        return record.appended(record.settled(changes, current, change.time), change, before, current)
 
     await _change(store, add)
 
 
-async def note_retired(store: Store, wwid: str) -> None:
-    """Record that a retired LUN has existed, so that a repeat differs from a wrong WWID. Raises StoreError."""
-    await _change(store, lambda found, _: record.with_retired(found, wwid))
+async def note_removed(store: Store, key: str) -> None:
+    """Record that an object has existed, so that a repeat of its removal differs from a typo. Raises StoreError.
+
+    `key` is the WWID of a retired LUN, or `kind/name` for anything else.
+    """
+    await _change(store, lambda changes, _: record.with_removed(changes, key))
 
 
-async def retired_luns(store: Store) -> tuple[str, ...]:
-    """Return the WWIDs of the latest retired LUNs. A damaged record has none. Raises StoreError."""
+async def removed_objects(store: Store) -> tuple[str, ...]:
+    """Return the latest keys of `note_removed`. A damaged record has none. Raises StoreError."""
     try:
-        return (await read(store)).retired
+        return (await read(store)).removed
     except Malformed:
         return ()
 
@@ -131,23 +142,24 @@ async def noted(
     """Record the action of the body, with the current author. Raises StoreError.
 
     One of the `rejections` removes the entry. After another error, the action may be partly done, so the entry stays
-    "not finished". An action of several writes has no rejections. With `work`, an end between two steps is a problem.
+    "not finished". An action of several writes has no rejections. A `work` is also tracked as unfinished work.
     """
     number = (await _begin(store, text[:COMMENT_LIMIT])).id
-    made = progress.current()
+    so_far = progress.current()
     try:
         if work:
-            with progress.collected(made):
+            with progress.collected(so_far):
                 async with unfinished_work.tracked(store, work):
                     yield
         else:
             with progress.step(text, rejections):
                 yield
     except rejections:
-        if not (work and made.has_changed):
-            await _end(store, lambda found, _: record.without(found, number))
+        is_partly_done = work and so_far.has_changed
+        if not is_partly_done:
+            await _end(store, lambda changes, _: record.without(changes, number))
         raise
-    await _end(store, lambda found, _: record.done(found, number), _END_SECONDS)
+    await _end(store, lambda changes, _: record.done(changes, number), _END_SECONDS)
 
 
 async def files(store: Store) -> Files:
@@ -156,14 +168,22 @@ async def files(store: Store) -> Files:
     return Files(*(file.content if file else b"" for file in found))
 
 
+def _entry_without_author() -> Change:
+    """Return an entry with the current time. It gets its id and its digests when it joins the record."""
+    return Change(id=0, time=int(time.time()), before="", after="")
+
+
 def _entry(store: Store, comment: str | None, summary: str | None) -> Change:
-    return Change(0, int(time.time()), "", "", author().name, author().node or store.node, comment, summary)
+    """Return a new entry of the current author."""
+    node = author().node or store.node
+    return replace(_entry_without_author(), author=author().name, node=node, comment=comment, summary=summary)
 
 
 async def _begin(store: Store, summary: str, after: Files | None = None) -> Change:
+    """Add an entry that is "not finished", and return it with its id. `after`: the files that it will write."""
     change = _entry(store, author().comment, summary)
-    found = await _change(store, lambda found, now: record.begun(found, change, now, after))
-    return replace(change, id=found.changes[-1].id)
+    changes = await _change(store, lambda changes, now: record.begun(changes, change, now, after))
+    return replace(change, id=changes.changes[-1].id)
 
 
 async def _end(store: Store, edit: Callable[[Record, Files], Record], seconds: float = 0) -> None:
@@ -175,23 +195,23 @@ async def _end(store: Store, edit: Callable[[Record, Files], Record], seconds: f
 
 
 async def _change(store: Store, edit: Callable[[Record, Files], Record]) -> Record:
-    """Edit the record and return it. `edit` also gets the current files."""
+    """Edit the record, again after each conflict, and return it. `edit` also gets the current files."""
     for _ in range(_TRIES):
-        file, found = await _readable(store)
-        # after the record: each writer that changed the files since then also fails the swap
-        new = edit(found, await files(store))
+        file, old = await _readable(store)
+        # read the files after the record: if a writer changes them later, its entry makes this swap fail
+        new = edit(old, await files(store))
         with suppress(Conflict):
-            if new != found:
-                content = record.encode(new) if new.changes or new.retired else None
+            if new != old:
+                content = record.encode(new) if new.changes or new.removed else None
                 await store.swap(record.FILE, content, file.revision if file else None)
-                for line in record.log_lines(found, new):
+                for line in record.log_lines(old, new):
                     extras(store).add_to_log(line)
             return new
     raise Conflict(f"other writers keep changing {record.FILE}; try again")
 
 
 async def _readable(store: Store) -> tuple[File | None, Record]:
-    """Return the file and its record. A damaged one must not prevent a change."""
+    """Return the file and its record, after the recovery of a damaged one, which must not prevent a change."""
     file = await store.read(record.FILE)
     record.FORM.refuse_later(file.content if file else None)
     with suppress(Damaged):
@@ -209,10 +229,11 @@ async def _recover(store: Store) -> None:
     try:
         record.decode(file.content)
     except Damaged as error:
-        aside, now = await keep_aside(store, record.FILE, file.content), await files(store)
+        aside = await keep_aside(store, record.FILE, file.content)
+        current = await files(store)
         log.warning("changes-damaged kept-as=%s error=%s", aside, error)
         text = f"earlier changes may be missing: the record was damaged and is kept as {aside}"
-        gap = Change(0, int(time.time()), "", "", None, store.node, text)
-        rest = record.added(record.salvaged(file.content), gap, now, now)
+        gap = replace(_entry_without_author(), node=store.node, comment=text)
+        rest = record.added(record.salvaged(file.content), gap, current, current)
         with suppress(Conflict):  # another node recovered it
             await store.swap(record.FILE, record.encode(rest), file.revision)

@@ -25,8 +25,8 @@ class Detail(Struct, frozen=True):
 
 async def changes(store: Store) -> tuple[Change, ...]:
     """Return the recorded changes, the newest first. Raises Malformed, StoreError."""
-    found, _ = await _read(store)
-    return await asyncio.to_thread(tuple, (record.summarized(found, each) for each in reversed(found.changes)))
+    history, _ = await _read(store)
+    return await asyncio.to_thread(tuple, (record.summarized(history, change) for change in reversed(history.changes)))
 
 
 async def _read(store: Store) -> tuple[record.Record, Current]:
@@ -36,9 +36,9 @@ async def _read(store: Store) -> tuple[record.Record, Current]:
 
 async def detail(store: Store, number: int) -> Detail:
     """Return a change. Raises NotFound, Malformed, StoreError."""
-    found, current = await _read(store)
-    change = _named(found, number)
-    old, new = (found.versions.get(digest) for digest in (change.before, change.after))
+    history, current = await _read(store)
+    change = _find_change(history, number)
+    old, new = (history.versions.get(digest) for digest in (change.before, change.after))
     if old is None or new is None:
         return Detail(change, None)
     before, after = (replace(current, content=kept.content, overrides_content=kept.overrides) for kept in (old, new))
@@ -51,15 +51,15 @@ async def plan(store: Store, number: int, *, digest: str | None = None) -> Plan:
     Raises NotFound, Conflict, Refused if a later change concerns the same settings, and what the checks of every
     change raise.
     """
-    found, current = await _read(store)
-    change = _named(found, number)
-    old, new = (found.versions.get(each) for each in (change.before, change.after))
+    history, current = await _read(store)
+    change = _find_change(history, number)
+    old, new = (history.versions.get(version) for version in (change.before, change.after))
     if old is None or new is None:
         raise Refused(f"nothing was changed: the files of change {number} are no longer kept")
     try:
         after = record.undone(current.files, old, new)
     except Refused as error:
-        later = await asyncio.to_thread(record.obstacle, found, change, current.files)
+        later = await asyncio.to_thread(record.obstacle, history, change, current.files)
         if later is None:
             raise Refused(f"{error}; revert that one first") from None
         raise _Obstructed(str(error), later) from None
@@ -78,8 +78,9 @@ class _Obstructed(Refused):
         self.errors = {"obstacle": str(later)}
 
 
-def _named(found: record.Record, number: int) -> Change:
-    for change in found.changes:
+def _find_change(history: record.Record, number: int) -> Change:
+    """Return the change with this number, with its summary. Raises NotFound."""
+    for change in history.changes:
         if change.id == number:
-            return record.summarized(found, change)
+            return record.summarized(history, change)
     raise NotFound(f"no change {number} is recorded; `pathfleet config history` lists all changes")

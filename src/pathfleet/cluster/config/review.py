@@ -115,9 +115,8 @@ class Review(Struct, frozen=True, rename="kebab"):
     def warnings(self) -> tuple[str, ...]:
         """The sentences for `outranked`, `dangers`, `hidden`, `cautions` and `initramfs`."""
         rebuild = [f"on {some(self.initramfs)}: {_REBUILD}"] if self.initramfs else []
-        hidden = (
-            maps.text(self.unlisted) for maps in self.hidden if not maps.cause.is_local
-        )  # the others are dangers
+        # maps that a local line hides are among the dangers
+        hidden = (maps.text(self.unlisted) for maps in self.hidden if not maps.cause.is_local)
         return *map(str, self.outranked), *self.dangers_on_nodes, *hidden, *self.cautions, *rebuild
 
     @property
@@ -155,10 +154,13 @@ def _nodes_by_text(pairs: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
     return nodes
 
 
-def together(found: Mapping[str, Effects]) -> tuple[OnNodes, ...]:
+def together(by_node: Mapping[str, Effects]) -> tuple[OnNodes, ...]:
     """Return each effect once, with all its nodes."""
-    on: dict[Effect, list[str]] = {}
-    for node, each in found.items():
-        for effect in each.effects:
-            on.setdefault(effect, []).append(node)
-    return tuple(OnNodes(nodes, effect.about, effect.what, len(nodes) == len(found)) for effect, nodes in on.items())
+    nodes_by_effect: dict[Effect, list[str]] = {}
+    for node, there in by_node.items():
+        for effect in there.effects:
+            nodes_by_effect.setdefault(effect, []).append(node)
+    return tuple(
+        OnNodes(nodes, effect.about, effect.what, everywhere=len(nodes) == len(by_node))
+        for effect, nodes in nodes_by_effect.items()
+    )

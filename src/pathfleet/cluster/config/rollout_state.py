@@ -39,13 +39,13 @@ class Cluster(Struct, frozen=True):
 
         Ignores invalid reports and stale ones, because such a node may have crashed after it applied.
         """
-        said = {}
+        reports = {}
         for node, values in self.values.items():
             member = self.members.nodes.get(node)
             if applied.KEY in values and member is not None and member.online:
                 with contextlib.suppress(Malformed):
-                    said[node] = applied.decode(values[applied.KEY])
-        return {node: each for node, each in said.items() if abs(now - each.time) <= STALE}
+                    reports[node] = applied.decode(values[applied.KEY])
+        return {node: report for node, report in reports.items() if abs(now - report.time) <= STALE}
 
 
 async def look(store: Store, *, all_nodes: bool = True) -> Cluster:
@@ -54,20 +54,23 @@ async def look(store: Store, *, all_nodes: bool = True) -> Cluster:
     Without `all_nodes`, a node of a large cluster reads only its own report and that of the canary node.
     """
     names = (configuration.FILE, configuration.OVERRIDES_FILE, renames.FILE, stages.FILE)
-    found = await extras(store).read_each(names)
-    files = [*map(found.get, names)]
-    content, overrides, confirmed, roll = [file.content if file else b"" for file in files]
-    known = stages.decode(roll or None)
-    if is_large := bool(await extras(store).seats()):
-        few = filter(None, (store.node, known.first if known else None))
-        if all_nodes:
-            members = await store.members()
-        else:  # these reads fail without quorum
-            members = Members({node: Member(await extras(store).is_online(node)) for node in few})
+    files = await extras(store).read_each(names)
+    content, overrides, confirmed, roll_content = [file.content if file else b"" for file in map(files.get, names)]
+    roll = stages.decode(roll_content or None)
+    is_large = bool(await extras(store).seats())  # only a large cluster has seats
+    if is_large:
+        members = await store.members() if all_nodes else await _own_and_canary_node(store, roll)
         values = await extras(store).values_of({*members.nodes, store.node or ""}, applied.KEY)
     else:
-        members, values = await store.members(), await store.all_values()
-    return Cluster(members, content, overrides, known, values, renames.decode(confirmed), is_large)
+        members = await store.members()
+        values = await store.all_values()
+    return Cluster(members, content, overrides, roll, values, renames=renames.decode(confirmed), is_large=is_large)
+
+
+async def _own_and_canary_node(store: Store, roll: Roll | None) -> Members:
+    """Return only these two members. They count as quorate, because the reads fail without quorum."""
+    nodes = filter(None, (store.node, roll.first if roll else None))
+    return Members({node: Member(await extras(store).is_online(node)) for node in nodes})
 
 
 async def confirm(store: Store, fresh: Collection[Rename], aliases: Mapping[str, str]) -> None:

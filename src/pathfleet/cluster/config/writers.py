@@ -85,20 +85,24 @@ class Writer:
         """
         before, after = self._plan.before.files, self._plan.after.files
         is_one_file = before.content == after.content or before.overrides == after.overrides
+        # a single write cannot stop halfway, and the notes are one more write
         is_atomic = before == after if self._plan.notes else is_one_file
         async with self._then_notes(store, tracked(store, self._work, is_atomic=is_atomic)):
             await config_files.write(store, self._plan, no_canary=no_canary, confirmed=confirmed)
 
     @asynccontextmanager
     async def _then_notes(self, store: Store, work: AbstractAsyncContextManager[None]) -> AsyncIterator[None]:
-        """Run the body and then write the notes of the plan, as one `work`. Raises Conflict or Refused before both."""
+        """Run the body, which writes the files, and then write the notes of the plan, both within `work`.
+
+        Raises Conflict or Refused before the body if the notes cannot be written.
+        """
         change = self._plan.notes
         if change is None:
             async with work:
                 yield
             return
         seen = await live.look(store)
-        await notes.edit_by_admin(store, seen, change.edit, Consent(dry_run=True))
+        await notes.edit_by_admin(store, seen, change.edit, Consent(dry_run=True))  # only to see whether it raises
         # without this entry, the history would call a load finished that was killed before its notes
         entry = noted(store, f"loaded from a file: {some(change.plan.changes)}", rejections=_LEAVE_NOTES)
         async with entry, work:

@@ -69,7 +69,7 @@ async def rescan(
     """
     where, offline = await _members(store)
     answers, errors = await ask(nodes, where, Discover(dry_run=True))
-    steps = [Step(node, f"scan {', '.join(each.adapters) or 'nothing: no adapter'}") for node, each in answers.items()]
+    steps = [Step(node, f"scan {', '.join(scan.adapters) or 'nothing: no adapter'}") for node, scan in answers.items()]
     steps += (Step(node, _NOT_SCANNED) for node in offline)
     steps += (Step(node, str(error), failed=True) for node, error in errors.items())
     foresee(steps)
@@ -79,32 +79,33 @@ async def rescan(
 
 
 async def _scan(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
+    """Scan the online nodes, tell the result of each, and return the new and unused LUNs. Raises Stopped."""
     where, offline = await _members(store)
     answers, errors = await ask(nodes, where, Discover())
-    for node, found in answers.items():
-        new = [lun for lun in found.luns if lun.new]
+    for node, scan in answers.items():
+        new = [lun for lun in scan.luns if lun.new]
         for lun in new:
             tell(Step(node, f"found LUN {lun.wwid} with {lun.paths} {plural(lun.paths, 'path')}"))
-        if added := [lun.new_paths for lun in found.luns if lun.new_paths]:
+        if added := [lun.new_paths for lun in scan.luns if lun.new_paths]:
             tell(Step(node, f"found {count(sum(added), 'new path')} to {count(len(added), 'known LUN')}"))
-        for warning in found.warnings:
+        for warning in scan.warnings:
             tell(Step(node, f"warning: {warning}; run `pathfleet doctor`", failed=True))
-        if found.remarks:
-            errors[node] = Refused("; ".join(found.remarks))
+        if scan.remarks:
+            errors[node] = Refused("; ".join(scan.remarks))
         elif not new and not added:
             tell(Step(node, "found no LUN that it had not seen before"))
     for node in offline:
         tell(Step(node, _NOT_SCANNED))
     view = await live.look(store)
-    await _renew_stale(view, nodes, answers)
+    await _reexamine_stale_disks(view, nodes, answers)
     if errors:
         raise stop("scanning", errors, tell)
     allowed = (await config_files.read(store)).configuration.wwids
-    warnings = {node: found.warnings for node, found in answers.items() if found.warnings}
-    return Scanned(tuple(_together(answers, allowed, view)), tuple(answers), tuple(offline), warnings)
+    warnings = {node: scan.warnings for node, scan in answers.items() if scan.warnings}
+    return Scanned(tuple(_new_or_unused_luns(answers, allowed, view)), tuple(answers), tuple(offline), warnings)
 
 
-async def _renew_stale(view: live.Live, nodes: Nodes, scanned: Collection[str]) -> None:
+async def _reexamine_stale_disks(view: live.Live, nodes: Nodes, scanned: Collection[str]) -> None:
     """Examine the nodes that report stale disks. The array may present their LUN again, and no event tells that."""
     stale = []
     for node, column in view.columns.items():
@@ -125,23 +126,35 @@ async def _members(store: Store) -> tuple[list[str], list[str]]:
     return sorted(members.keys() - offline), sorted(offline)
 
 
-def _together(answers: Mapping[str, Discovered], allowed: Mapping[str, object], view: live.Live) -> Iterator[Found]:
+def _new_or_unused_luns(
+    answers: Mapping[str, Discovered], allowed: Mapping[str, object], view: live.Live
+) -> Iterator[Found]:
+    """Yield the LUNs that are new on a node, and the shared ones of which no node has a map."""
     seen: dict[str, dict[str, SeenLun]] = {}
-    for node, found in answers.items():
-        for lun in found.luns:
+    for node, scan in answers.items():
+        for lun in scan.luns:
             seen.setdefault(lun.wwid, {})[node] = lun
     array_name = cache(view.fabric.array_name)
-    for wwid, on in sorted(seen.items()):
+    for wwid, by_node in sorted(seen.items()):
         # a disk that one node sees may be its own, unless it was retired
-        is_shared = len(on) > 1 or any(lun.retired for lun in on.values())
-        is_unused = is_shared and not any(lun.has_map for lun in on.values())
-        if is_unused or any(lun.new for lun in on.values()):
-            size = next((lun.size for lun in on.values() if lun.size is not None), None)
-            absent = tuple(node for node in answers if node not in on)
-            retired = tuple(node for node, lun in on.items() if lun.retired)
-            node, lun = next(iter(on.items()))
+        is_shared = len(by_node) > 1 or any(lun.retired for lun in by_node.values())
+        is_unused = is_shared and not any(lun.has_map for lun in by_node.values())
+        if is_unused or any(lun.new for lun in by_node.values()):
+            size = next((lun.size for lun in by_node.values() if lun.size is not None), None)
+            absent = tuple(node for node in answers if node not in by_node)
+            retired = tuple(node for node, lun in by_node.items() if lun.retired)
+            node, lun = next(iter(by_node.items()))
             array = array_name(_mapped_neighbor(lun, answers[node]).wwid) or lun.model
-            yield Found(wwid, size, tuple(on), absent, wwid in allowed, retired, array, _numbers(on.values()))
+            yield Found(
+                wwid=wwid,
+                size=size,
+                nodes=tuple(by_node),
+                absent=absent,
+                allowed=wwid in allowed,
+                retired=retired,
+                array=array,
+                numbers=_numbers(by_node.values()),
+            )
 
 
 def _mapped_neighbor(lun: SeenLun, scan: Discovered) -> SeenLun:

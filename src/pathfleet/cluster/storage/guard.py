@@ -97,7 +97,8 @@ async def _query_nodes(
         failing = (node for node, error in errors.items() if not isinstance(error, Unreachable))
         openers, _ = await ask(nodes, failing, Openers(wwid))
         replies += uses, openers
-    return Usage(target, replies[0] if replies else {}, silent, _holders(target, replies))
+    about_first_lun = replies[0] if replies else {}
+    return Usage(target, uses=about_first_lun, silent=silent, holders=_holders(target, replies))
 
 
 def _holders(target: Target, replies: Iterable[Mapping[str, MapUse]]) -> dict[str, tuple[Holder, ...]]:
@@ -146,7 +147,7 @@ class _Records(Struct, frozen=True, dict=True):
         return _without_users_of_kept_group(self._with_last_storages(usage))
 
     def _with_last_storages(self, usage: Usage) -> Usage:
-        """Add the shared storages that were last seen on a whole LUN, and those of their guests that it lacks."""
+        """Add the shared storages that were last seen on a whole LUN, and their guests that `configured` lacks."""
         target = usage.target
         if target.volume or target.map_name:
             return usage
@@ -192,7 +193,10 @@ class _Records(Struct, frozen=True, dict=True):
                 yield node, users
 
     def _may_use(self, user: User, target: Target) -> bool:
-        """Return whether a reported user may use the target. Reports name no volumes, so their names must decide."""
+        """Return whether a user in a report may use the target.
+
+        Reports name no volumes, so for a volume the guest ID in its name decides.
+        """
         is_on_lun = not user.luns.isdisjoint(target.luns)
         if target.volume is None:
             return is_on_lun
@@ -202,7 +206,11 @@ class _Records(Struct, frozen=True, dict=True):
         return is_on_lun and last_known.may_have_volume(user, owner, has_configurations=self.guests is not None)
 
     def _with_last_seen(self, usage: Usage) -> Usage:
-        """Add the users in the last reports of the nodes without a reply: silent, left-out and forgotten ones."""
+        """Add the users in the last reports of the nodes without a reply: silent, left-out and forgotten ones.
+
+        `last_seen` gets those that may use the target. `nearby` gets those that only share its LUN, such as the guest
+        of another volume, which cause only a warning.
+        """
         target = usage.target
         columns = self.view.columns
         replied = usage.uses.keys() - usage.silent.keys()
@@ -216,11 +224,14 @@ class _Records(Struct, frozen=True, dict=True):
         for node, last in last_known.remaining(reports, others, self.guests).items():
             # a report has a volume group even if its volumes are idle
             users = tuple(user for user in last.users if user.kind != GROUP and self._may_use(user, target))
-            on_luns = tuple(user for user in last.users if not user.luns.isdisjoint(target.luns))
             if users:
                 last_seen.append(self._seen_on(node, users, last.time))
-            elif not last_known.unexplained_groups(reports[node], self.guests).isdisjoint(on_luns):
-                last_seen.append(self._seen_on(node, on_luns, last.time))  # a program may have the volumes open
+                continue
+            on_luns = tuple(user for user in last.users if not user.luns.isdisjoint(target.luns))
+            # no guest or mount explains the active volumes of these groups, so a program may have them open
+            suspect_groups = last_known.unexplained_groups(reports[node], self.guests)
+            if any(user in suspect_groups for user in on_luns):
+                last_seen.append(self._seen_on(node, on_luns, last.time))
             elif on_luns:
                 nearby.append(self._seen_on(node, on_luns, last.time))
         return replace(usage, last_seen=tuple(last_seen), nearby=tuple(nearby))

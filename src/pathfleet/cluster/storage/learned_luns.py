@@ -19,12 +19,13 @@ _WAIT_SECONDS: Final = 10.0
 
 
 async def keep_storage_luns(store: Store, live: Live) -> None:
-    """Write each change until cancelled. An error is logged once."""
+    """Write the learned LUNs to the store whenever they differ from it, until cancelled. An error is logged once."""
     logged = ""
     while True:
         await asyncio.sleep(_WAIT_SECONDS * random.uniform(1, 2))  # noqa: S311 - no secret
         files = live.files
-        if not live.ready or live.outage or files.defect or files.storage_luns == files.stored_luns:
+        is_view_reliable = live.ready and not live.outage and not files.defect
+        if not is_view_reliable or files.storage_luns == files.stored_luns:
             continue
         try:
             await _replace(store, files.stored_luns, files.storage_luns)

@@ -117,10 +117,12 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
     """Return the LUNs of the allowlist, of the storages, and of every node that responds. Raises StoreError."""
     allowed = (await config_files.read(store)).configuration.wwids
     storages = await config_files.users(store)
-    members, stored, now = (await store.members()).nodes, await store.all_values(), int(time.time())
+    members = (await store.members()).nodes
+    stored = await store.all_values()
+    now = int(time.time())
     online = {name: member.online for name, member in members.items()}
     maps = {
-        name: _reported(column.judge(name, online.get(name, False), column.read(values), now))
+        name: _reported_luns(column.judge(name, online.get(name, False), column.read(values), now))
         for name, values in stored.items()
     }
     nodes = typed_names.in_order({*members, *maps})
@@ -131,11 +133,11 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
 
     answers, errors = await asked(nodes, disks)
     return LunsSeen(
-        nodes,
+        nodes=nodes,
         # in a thread: with 64 nodes of 1,000 LUNs it would block the event loop for 30 to 70 ms
-        await asyncio.to_thread(_merged, nodes, allowed, storages, maps, answers, names=await given_names(store)),
-        {node: shortened(str(error), 400) for node, error in errors.items()},
-        [node for node in nodes if not maps.get(node, _NOTHING).all],
+        luns=await asyncio.to_thread(_merged, nodes, allowed, storages, maps, answers, names=await given_names(store)),
+        silent={node: shortened(str(error), 400) for node, error in errors.items()},
+        unreported=[node for node in nodes if not maps.get(node, _NOTHING).all],
     )
 
 
@@ -172,10 +174,19 @@ def _merged(
                 there[wwid][node] = LunThere(has_map, () if node in disks else None, ())
     luns = []
     for wwid in (*allowed, *sorted({*storages, *there} - {*allowed})):
-        alias = allowed.get(wwid, {}).get("alias")
         size, vendor, product = _size_and_model(disks_by_lun[wwid])
-        users = storages.get(wwid, [])
-        luns.append(LunSeen(wwid, wwid in allowed, alias, size, vendor, product, users, there[wwid], names.get(wwid)))
+        lun = LunSeen(
+            wwid=wwid,
+            allowed=wwid in allowed,
+            alias=allowed.get(wwid, {}).get("alias"),
+            size=size,
+            vendor=vendor,
+            product=product,
+            storages=storages.get(wwid, []),
+            nodes=there[wwid],
+            name=names.get(wwid),
+        )
+        luns.append(lun)
     return luns
 
 
@@ -188,14 +199,15 @@ def _size_and_model(disks: Sequence[Disk | _Disks]) -> tuple[int | None, str | N
 
 def _by_wwid(answer: tuple[Disk, ...]) -> dict[str, _Disks]:
     """Return a node's disks by LUN, without invalid WWIDs and with shortened texts."""
-    found: defaultdict[str, list[Disk]] = defaultdict(list)
+    by_lun: defaultdict[str, list[Disk]] = defaultdict(list)
     for disk in answer:
         if disk.wwid is not None:
-            found[disk.wwid].append(disk)
-    return {wwid: _disks(disks) for wwid, disks in found.items() if _is_wwid(wwid)}
+            by_lun[disk.wwid].append(disk)
+    return {wwid: _disks(disks) for wwid, disks in by_lun.items() if _is_wwid(wwid)}
 
 
 def _disks(disks: list[Disk]) -> _Disks:
+    """Return the summary of a LUN's disks on one node. Texts are cut, so that a faulty node cannot flood others."""
     holds = [*dict.fromkeys(held for disk in disks for held in _holds(disk))]
     shown = [shortened(held, 128) for held in holds[:_HOLDS_LIMIT]]
     if len(holds) > _HOLDS_LIMIT:
@@ -206,6 +218,7 @@ def _disks(disks: list[Disk]) -> _Disks:
 
 
 def _holds(disk: Disk) -> Iterator[str]:
+    """Yield what uses a disk besides its map: partitions, other devices and mount points."""
     yield from disk.partitions
     for holder in disk.holders:
         if not (holder.uuid or "").startswith("mpath-"):
@@ -221,20 +234,24 @@ def map_names(values: Mapping[str, bytes]) -> dict[str, str]:
     except Malformed:
         return {}
     maps = last.maps if last else {}
-    return {wwid: details[wwid].name or wwid if wwid in details else wwid for wwid in maps}
+    names = {wwid: map_.name for wwid, map_ in details.items()}
+    return {wwid: names.get(wwid) or wwid for wwid in maps}
 
 
-def _reported(node: column.Column) -> _Maps:
+def _reported_luns(node: column.Column) -> _Maps:
+    """Return the LUNs of which a node reports a map or a native NVMe namespace."""
     last = node.published
-    maps, native = _maps_in(last), last.nvme.report.maps if last.nvme and last.nvme.report else ()
-    return _Maps(maps.wwids.union(filter(_is_wwid, native)), maps.all and node.doubt is None)
+    maps = _maps_in(last)
+    native = last.nvme.report.maps if last.nvme and last.nvme.report else ()
+    return _Maps(maps.wwids.union(filter(_is_wwid, native)), all=maps.all and node.doubt is None)
 
 
 def _maps_in(last: column.Published) -> _Maps:
+    """Return the maps in the report of a node's agent, or without one, in that of Proxmox VE."""
     if last.trouble:
         return _NOTHING
     if last.report is None and last.proxmox:
-        return _Maps(frozenset(filter(_is_wwid, last.proxmox.report.maps)), not last.proxmox.leaves_out)
+        return _Maps(frozenset(filter(_is_wwid, last.proxmox.report.maps)), all=not last.proxmox.leaves_out)
     if last.report is None:
         # a node without maps clears its report
         return _Maps(all=last.info is not None and last.info.multipathd == Daemon.RUNNING)

@@ -32,15 +32,19 @@ async def wwid_of(store: Store, name: str) -> str:
 async def spelled(store: Store, wwid: str) -> str:
     """Return a WWID as the cluster spells it. Raises Refused for the name of a LUN, which is too easy to confuse."""
     known = await wwid_of(store, wwid)
-    if known not in dict(await known_names(store)):
+    if known not in dict(await known_names(store)):  # no map and no alias matches, so try the names from admins
         known = typed_names.lun(known, (await given_names(store)).items())
-    if typed_names.lun(wwid, [(known, None)]) != known:
+    is_typed_as_wwid = typed_names.lun(wwid, [(known, None)]) == known  # it matches without any name
+    if not is_typed_as_wwid:
         raise Refused(f"{wwid} is the name of LUN {known}; to remove it from all nodes, enter its WWID")
     return known
 
 
 async def hint(store: Store, name: str) -> str:
-    """Return the nearest match for an unknown LUN, nothing for a known one. Raises StoreError."""
+    """Return a clause with the nearest match, for the error about an unknown LUN. A known LUN gets none.
+
+    Raises StoreError.
+    """
     known = await known_names(store)
     if name in dict(known):
         return ""
@@ -56,7 +60,7 @@ async def hint(store: Store, name: str) -> str:
 async def known_names(store: Store) -> list[tuple[str, str | None]]:
     """Return each LUN with the names of its maps, and with its alias unless a map has that name. Raises StoreError."""
     columns = (await live.look(store)).columns.values()
-    maps = {(wwid, each.name_of(wwid)) for each in columns for wwid in (*each.maps, *each.had)}
+    maps = {(wwid, column.name_of(wwid)) for column in columns for wwid in (*column.maps, *column.had)}
     taken = {name for _, name in maps}
     aliases = (
         (wwid, values.get("alias")) for wwid, values in (await config_files.read(store)).configuration.wwids.items()
@@ -92,17 +96,17 @@ async def without_map(store: Store, ask: Ask, name: str) -> str | None:
     """
     if not _PIECE_OF_WWID.search(name) and name not in (await config_files.read(store)).configuration.aliases.values():
         return None
-    found = await seen(store, ask)
-    having = {lun.wwid: lun for lun in found.luns if any(there.disks for there in lun.nodes.values())}
-    wwid = find_lun(name, [(wwid, lun.alias) for wwid, lun in having.items()], notes.NO_NOTES, by_piece=True)
+    cluster = await seen(store, ask)
+    with_disks = {lun.wwid: lun for lun in cluster.luns if any(there.disks for there in lun.nodes.values())}
+    wwid = find_lun(name, [(wwid, lun.alias) for wwid, lun in with_disks.items()], notes.NO_NOTES, by_piece=True)
     if wwid is None:
         return None
-    lun = having[wwid]
+    lun = with_disks[wwid]
     step = f"to give it one, run `pathfleet storage add lun {quote(wwid)}`"
     if lun.allowed:
         step = "it is on the allowlist, so see `pathfleet config status`"
     elif any(there.holds for there in lun.nodes.values()):  # such as a boot disk
         step = "`pathfleet config lun list` shows what they hold"
     where = listed((node for node, there in lun.nodes.items() if there.disks), 6)
-    silent = f"; {listed(found.silent)} did not respond" if found.silent else ""
+    silent = f"; {listed(cluster.silent)} did not respond" if cluster.silent else ""
     return f"LUN {wwid} has disks on {where}, but no node reports a map of it{silent}; {step}"

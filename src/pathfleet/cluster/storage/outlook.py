@@ -58,7 +58,15 @@ async def make_outlook(
         warnings += plan.objections
     elif not against:  # the objections refuse a change only if nothing else does
         against += plan.objections
-    return Outlook(wwid, usage.uses, silent, storages, tuple(steps), tuple(against), tuple(warnings))
+    return Outlook(
+        wwid=wwid,
+        nodes=usage.uses,
+        cannot_tell=silent,
+        storages=storages,
+        steps=tuple(steps),
+        against=tuple(against),
+        warnings=tuple(warnings),
+    )
 
 
 async def storages_on(store: Store, uses: Mapping[str, MapUse]) -> tuple[str, ...]:

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.cluster.config import config_files
-from pathfleet.cluster.config.record import note_retired, noted, recorded
+from pathfleet.cluster.config.record import note_removed, noted, recorded
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.storage.outlook import Foresee
 from pathfleet.cluster.storage.retire_plan import (
@@ -78,9 +78,11 @@ async def retire(
     try:
         _, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force, foresee=foresee)
     except typed_names.UnknownLun:
-        if consent.dry_run or not await _was_forgotten(nodes, wwid, scope):
+        if consent.dry_run:
+            raise  # the next request changes the nodes
+        if not await _accept_loss(nodes, wwid, scope):
             raise
-        await note_retired(store, wwid)  # the WWID is no typo, so the next plan accepts it
+        await note_removed(store, wwid)  # the WWID is no typo, so the next plan accepts it
         _, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force, foresee=foresee)
     if not consent.allows(plan):
         return None
@@ -97,14 +99,17 @@ async def retire(
         what += f" on {', '.join(scope.where)}"
     served = _served_nodes(usage.uses, await interrupted(store, wwid))
     work = Work("retire", {"WWID": wwid, "ONLY": ",".join(scope.where) if only else "", "SERVED": ",".join(served)})
-    await note_retired(store, wwid)
+    await note_removed(store, wwid)
     async with noted(store, what, rejections=(), work=work):
         retired = await _remove(store, nodes, usage, tell, scope)
     return replace(retired, served=served)
 
 
-async def _was_forgotten(nodes: Nodes, wwid: str, scope: Scope) -> bool:
-    """Return whether a node had a LUN that was removed by hand. Its agent reports that once, in reply to `accept`."""
+async def _accept_loss(nodes: Nodes, wwid: str, scope: Scope) -> bool:
+    """Make the nodes stop expecting a LUN that no report has, and return whether any of them expected it.
+
+    That proves that the LUN has existed, and was removed by hand. An agent confirms it only once.
+    """
     answers, _ = await asked(scope.where, lambda node: nodes.accept(node, wwid))
     return any(answers.values())
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from pathfleet.cluster.client.node_tasks import InUse, Nodes, Silent, Step, Stopped, by_node, names, sentences
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.plan import Plan
-from pathfleet.cluster.config.record import retired_luns
+from pathfleet.cluster.config.record import removed_objects
 from pathfleet.cluster.storage import guard, lun_names, unfinished_work
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.cluster.storage.outlook import Foresee, make_outlook, storages_on
@@ -154,9 +154,9 @@ async def _check_users(store: Store, usage: Usage, scope: Scope) -> tuple[Change
 async def _plan_for_absent_lun(store: Store, wwid: str) -> ChangePlan:
     """Return that nothing is left to do for a LUN that was retired before. Raises UnknownLun for any other."""
     absent = f"LUN {wwid} is not on the allowlist, and no node has it or misses it"
-    retired = await retired_luns(store)
+    removed = await removed_objects(store)
     # any other text may be meant for a LUN in use, which a script would then unmap
-    if typed_names.lun(wwid, ((known, None) for known in retired)) not in retired:
+    if typed_names.lun(wwid, ((known, None) for known in removed)) not in removed:
         hint = await lun_names.hint(store, wwid)
         raise typed_names.UnknownLun(f"nothing was retired: {absent}{hint}; check the WWID before you unmap a LUN")
     return ChangePlan(no_change=absent)

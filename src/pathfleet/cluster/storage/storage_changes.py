@@ -52,7 +52,7 @@ async def add_multipath(
         consent.allows(ChangePlan(no_change=f"storage {name} exists with these properties"))
         return current
     edit = partial(storagecfg.add, kind="multipath", name=name, properties=values)
-    edited(store, current, edit)
+    edited(store, current, edit)  # only to see whether it raises
     if not consent.allows(ChangePlan(changes=(f"add multipath storage {name}",), warnings=tuple(warnings))):
         return current
     return await write(store, nodes, edit, digest=digest)
@@ -103,7 +103,7 @@ async def remove(store: Store, nodes: Nodes, name: str, consent: Consent, *, dig
         if name not in known:
             hint = await typos.hint_for_gone(store, "storage", name, known)
             return ChangePlan(no_change=f"storage {name[:63]!r} does not exist{hint}")
-        edit(current.text)
+        edit(current.text)  # only to see whether it raises
         what = f"remove storage {name}{' and its permissions' if await proxmox.configures(store) else ''}"
         return replace(
             await find_harm(store, nodes, known[name], None),

@@ -47,9 +47,9 @@ class Current(Struct, frozen=True):
     def has(self, kind: str, name: str, values: Mapping[str, str]) -> bool:
         """Return whether a storage exists with exactly these properties."""
         known = self.storages.storages.get(name)
-        return known is not None and storagecfg.meaning(known.kind, known.properties) == storagecfg.meaning(
-            kind, values
-        )
+        if known is None:
+            return False
+        return storagecfg.meaning(known.kind, known.properties) == storagecfg.meaning(kind, values)
 
 
 async def read(store: Store) -> Current:
@@ -79,13 +79,14 @@ async def write(store: Store, nodes: Nodes, edit: Callable[[str], str], *, diges
 
 
 async def _changed_by_proxmox(store: Store, nodes: Nodes, edit: Callable[[str], str], digest: str | None) -> Current:
+    """Let Proxmox VE make an edit on one node, with a command for each changed storage. Return the new file."""
     before = await unchanged(store, digest)
     text = edited(store, before, edit)
     node = await proxmox.able_node(store)
     if changes := _changes(before, text):
         async with noted(store, _summary(before, text)):
-            for each in changes:
-                await nodes.do(node, replace(each, digest=before.digest if each.takes_digest else None))
+            for change in changes:
+                await nodes.do(node, replace(change, digest=before.digest if change.takes_digest else None))
     return await read(store)
 
 
@@ -93,8 +94,8 @@ def edited(store: Store, before: Current, edit: Callable[[str], str]) -> str:
     """Return the changed text. Raises BadValue on Proxmox VE for a new value that it rejects."""
     text = edit(before.text)
     if platform_of(store).owns_storages:
-        for each in _changes(before, text):
-            storagecfg.check_for_proxmox(each.values, each.id, is_9_3=store.has_proxmox_multipath)
+        for change in _changes(before, text):
+            storagecfg.check_for_proxmox(change.values, change.id, is_9_3=store.has_proxmox_multipath)
     return text
 
 
@@ -106,14 +107,14 @@ def _changes(before: Current, text: str) -> list[proxmox_tasks.ChangeProxmox]:
 def _summary(before: Current, text: str) -> str:
     """Return a change for the record. A removed storage has its properties there, so that it can be added again."""
     old, new = _properties(before.storages.storages), _properties(storagecfg.parse(text).storages)
-    found = []
+    clauses = []
     for name, values in (old | new).items():
         if name not in old or name not in new:
             shown = ", ".join(f"{key} {value}" for key, value in values.items())
-            found.append(f"{'added' if name in new else 'removed'} storage {name} ({shown})")
+            clauses.append(f"{'added' if name in new else 'removed'} storage {name} ({shown})")
         elif old[name] != values:
-            found.append(f"storage {name}: {', '.join(changed_values(old[name], values))}")
-    return "; ".join(found) or f"edited {storagecfg.FILE}"
+            clauses.append(f"storage {name}: {', '.join(changed_values(old[name], values))}")
+    return "; ".join(clauses) or f"edited {storagecfg.FILE}"
 
 
 def _properties(storages: Mapping[str, Storage]) -> dict[str, dict[str, str]]:

@@ -67,7 +67,10 @@ def _harm_to_guests(guests: Guests, before: Storage, after: Storage | None) -> C
 async def _harm_to_volumes(
     store: Store, nodes: Nodes, before: Storage, after: Storage | None, *, knows_guests: bool
 ) -> ChangePlan:
-    """Query the nodes that lose a storage. With `knows_guests`, a node without a reply can hide no guest."""
+    """Return the harm to the volumes that are active on the nodes which lose a storage. Queries these nodes.
+
+    `knows_guests`: the cluster has the configurations of all guests, so a node without a reply is only a warning.
+    """
     is_lvm_with_group = before.kind == "lvm" and before.vgname is not None
     if not is_lvm_with_group and before.kind != "multipath":
         return ChangePlan()  # executors cannot list the volumes of other kinds
@@ -77,7 +80,7 @@ async def _harm_to_volumes(
         losing = [node for node in members if before.serves(node) and not after.serves(node)]
     online = [node for node in losing if members[node].online is not False]
     active, errors = await asked(online, partial(_active_volumes, nodes, before))
-    silent = {}
+    silent = {}  # the nodes that have the storage, and whose volumes stay unknown
     for node in typed_names.in_order(filter(before.serves, losing)):
         if node not in active and not isinstance(errors.get(node), NotFound):  # NotFound: it lacks the group
             silent[node] = errors.get(node) or Unreachable("the node is offline")

@@ -42,7 +42,7 @@ async def tracked(
         yield
         return
     so_far.effects.clear()  # an action around the work is no step of it
-    run = Run(secrets.token_hex(8), work, 0, author().name, author().node or store.node)
+    run = Run(id=secrets.token_hex(8), work=work, time=0, author=author().name, node=author().node or store.node)
     so_far.work = work
     is_finished = False
     has_ended = asyncio.Event()

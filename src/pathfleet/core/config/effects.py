@@ -148,6 +148,7 @@ def _with_renames(effects: Effects, wanted: Collection[Kept]) -> Effects:
 
 def _renames_by_proxmox(setup: Setup, before: Configured, after: Configured) -> tuple[list[Kept], list[str]]:
     """Return the renames, and the maps that keep their names because pathfleet's files outrank until the migration."""
+    # compare the names twice: now, while the files of pathfleet are read last, and after the migration, without them
     ours = filter(None, (setup.names.ours.baseline, setup.names.ours.overrides, setup.names.ours.names))
     with_ours = replace(setup.names, later=(*setup.names.later, *ours))
     renames = [*map_names.renamed(with_ours, before.drop_ins, after.drop_ins)]
@@ -193,7 +194,10 @@ def losing_queued_io(setup: Setup, before: Configured, after: Configured) -> lis
 def _dangers(
     setup: Setup, before: Configured, after: Configured, hidden: Mapping[str, Hiding], consequence: str
 ) -> Iterator[str]:
-    """Yield why multipathd must not reread its files: a fatal line, waiting I/O, or a local line that hides maps."""
+    """Yield why multipathd must not reread its files: a fatal line, waiting I/O, or a local line that hides maps.
+
+    `consequence` is the clause that ends the first two kinds.
+    """
     if stopping := fatal.lines(setup.names, after.drop_ins, setup.version):
         yield f"{some(stopping)}; {consequence}"
     if why := why_wait(setup.stranded) or why_not_reload(setup.stalled) or why_keep_queueing(setup, before, after):
@@ -214,12 +218,17 @@ def _hidden_by_blacklist(setup: Setup, before: Configured, after: Configured, st
 def _hidden_by_allowlist(
     setup: Setup, before: Configured, after: Configured, owned: Collection[str]
 ) -> dict[str, Hiding]:
-    """Return the maps that `wwids` lacks afterward. Only `strict` ends a running map for that (should_multipath)."""
+    """Return the running maps whose LUNs are not in the node's `wwids` file afterward, each with the cause.
+
+    The `owned` LUNs leave that file unless the new allowlist has them.
+    """
     others = setup.names.maps.keys() - after.wwids
     hidden = dict.fromkeys(sorted(others.intersection(owned)), Hiding("allowlist"))
     if unlisted := sorted(others.difference(setup.listed, owned)):
         then = _settings(setup, before, after)[1]
-        if then.get(_POLICY) == STRICT and then.get(("defaults", "wwids_file"), WWIDS) == WWIDS:
+        uses_usual_file = then.get(("defaults", "wwids_file"), WWIDS) == WWIDS
+        # only `strict` ends the running map of a LUN that is not in the file (should_multipath)
+        if then.get(_POLICY) == STRICT and uses_usual_file:
             hidden |= dict.fromkeys(unlisted, Hiding("find_multipaths"))
     return hidden
 
@@ -286,7 +295,8 @@ def _compared(setup: Setup, now: Settings, then: Settings, edited: Collection[st
         maps = _maps_text(setup, [setup.names.maps[wwid] for wwid in value.wwids])
         if value.keyword == _RETRY:
             meaning = _meaning_of_retry(value.after, int(polling) if polling.isdigit() else _POLLING_SECONDS)
-            if value.after is None and value.before not in (None, "fail", "0"):
+            was_queueing = value.before not in (None, "fail", "0")
+            if was_queueing and value.after is None:  # the kernel keeps queueing until a reload
                 meaning = if_unset
             effects.append(Effect("queueing", value.text(maps, meaning)))
         elif value.keyword != _POLICY[1]:  # `_policy_effects` tells which disks get maps
@@ -341,9 +351,10 @@ def _settings(setup: Setup, before: Configured, after: Configured) -> tuple[Sett
     files = *setup.names.earlier, before.drop_ins.baseline, before.drop_ins.overrides, *setup.names.later
     now = merged(files) if setup.effective is None else of_node(setup.effective, files)
     not_of_cluster = {key: value for key, value in now.items() if key not in old}
-    return now, layered(
+    then = layered(
         not_of_cluster, accepted(setup.names.earlier, now), after.settings, accepted(setup.names.later, now)
     )
+    return now, then
 
 
 def _meaning_of_retry(retry: str | None, polling: int) -> str:
@@ -425,8 +436,12 @@ def _lost_reservation_keys(setup: Setup, before: Configured, after: Configured) 
 
 def _left_out(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
     """Yield the maps that the first entries of the allowlist leave out."""
-    if before.wwids or not after.wwids or _settings(setup, before, after)[1].get(_POLICY, STRICT) != STRICT:
+    is_first_allowlist = after.wwids and not before.wwids
+    if not is_first_allowlist:
         return
+    _, then = _settings(setup, before, after)
+    if then.get(_POLICY, STRICT) != STRICT:
+        return  # LUNs get maps without an entry
     if others := sorted(name for wwid, name in setup.names.maps.items() if wwid not in after.wwids):
         what = f"the new allowlist leaves out {some(others)}, whose maps depend on local files"
         yield Effect("luns", f"{what}; `pathfleet config import` adds the LUNs of a node")

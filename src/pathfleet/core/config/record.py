@@ -90,13 +90,14 @@ class Record(Struct, frozen=True):
     """The changes, the oldest first, and the files by digest. Files of old changes can be missing.
 
     A change is an action until its files are seen in the store, so that no release shows one that never happened.
-    `begun` has the plans of these entries by id. `retired` has the WWIDs of the latest retired LUNs.
+    `begun` has the plans of these entries by id. `removed` has the latest removed objects: the WWID of a retired
+    LUN, or `kind/name` for anything else.
     """
 
     changes: tuple[Change, ...] = ()
     versions: Mapping[str, Files] = {}
     begun: Mapping[int, _Begun] = {}
-    retired: tuple[str, ...] = ()
+    removed: tuple[str, ...] = ()
 
     @property
     def digest(self) -> str | None:
@@ -148,7 +149,7 @@ def encode(record: Record) -> bytes:
     while len(packed := lzma.compress(msgspec.msgpack.encode(versions), preset=1)) > _PACKED_BYTES:
         for digest in [*versions][: len(versions) // 4 + 1]:
             del versions[digest]
-    stored = _Stored(record.changes, packed, record.begun or msgspec.UNSET, record.retired or msgspec.UNSET)
+    stored = _Stored(record.changes, packed, record.begun or msgspec.UNSET, record.removed or msgspec.UNSET)
     return msgspec.json.encode(stored)
 
 
@@ -174,9 +175,10 @@ def added(record: Record, change: Change, before: Files, after: Files) -> Record
     return replace(record, changes=changes, versions=versions, begun=plans)
 
 
-def with_retired(record: Record, wwid: str) -> Record:
-    """Return the record in which a LUN is the latest retired one."""
-    return replace(record, retired=(*(each for each in record.retired if each != wwid), wwid)[-CHANGES:])
+def with_removed(record: Record, key: str) -> Record:
+    """Return the record in which an object is the latest removed one."""
+    others = (other for other in record.removed if other != key)
+    return replace(record, removed=(*others, key)[-CHANGES:])
 
 
 def begun(record: Record, change: Change, now: Files, after: Files | None = None) -> Record:

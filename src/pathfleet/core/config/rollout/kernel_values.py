@@ -42,17 +42,17 @@ class Trace(Struct, frozen=True, rename="kebab", omit_defaults=True):
 
 
 def traced(last: Trace | None, reading: Reading, *, has_applied: bool, has_proxmox_applied: bool = False) -> Trace:
-    """Return the trace after a reading. A value that comes without a setting or a change is the admin's own."""
+    """Return the trace of a value after a new reading. `has_applied`: this node ran an apply since the `last` one."""
     if last is None:  # if a setting already applies, the original value is unknown
-        return Trace(reading.value, None if reading.is_set else reading.value)
+        return Trace(reading.value, original=None if reading.is_set else reading.value)
     if reading.value == last.value:
         return last
     if reading.keyword == "max_sectors_kb" and not reading.is_set:  # any reload can take a new limit from the paths
-        return Trace(reading.value, reading.value)
+        return Trace(reading.value, original=reading.value)
     # Proxmox VE can set and unset a keyword between two readings
     if reading.is_set or has_applied or (has_proxmox_applied and reading.keyword == QUEUEING):
         return Trace(reading.value, last.original, is_ours=has_applied)
-    return Trace(reading.value, reading.value)
+    return Trace(reading.value, original=reading.value)  # without a setting or an apply, it is the admin's own value
 
 
 def is_left(reading: Reading, trace: Trace) -> bool:
@@ -86,6 +86,7 @@ def in_daemon(effective: Settings, all_files: Settings, cluster: Settings, *, wa
     for keyword in NEED_RESTART:
         key = "defaults", keyword
         running, wanted = effective.get(key), all_files.get(key)
+        # a running `fpin` counts even if a local file has the new value
         is_local = wanted is not None and key not in cluster and running != "fpin"
         if needs_restart(keyword, running, wanted) and not is_local:
             yield Leftover(keyword, running or "unset", wanted, waits=waits)

@@ -34,10 +34,10 @@ class Unplanned(Struct, frozen=True):
 
 
 def following(changes: Record, files: Files) -> Followed:
-    """Return what a node keeps when it has applied the current files."""
-    settled = record.settled(changes, files, 0)
-    # an action can still become a change, and an edit that is not recorded yet has no id
-    of_files = [change for change in settled.changes[: len(changes.changes)] if not change.is_action]
+    """Return the files that a node has just applied, with the place in the record from which `since` goes on."""
+    settled = record.settled(changes, files, time=0)
+    recorded = settled.changes[: len(changes.changes)]  # without an edit that has no entry and no id yet
+    of_files = [change for change in recorded if not change.is_action]  # an action can still become a change
     age = record.age(Record(tuple(of_files)))
     return Followed(files, replace(age, origin=record.age(changes).origin))
 
