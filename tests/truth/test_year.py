@@ -5,12 +5,13 @@ import os
 
 import pytest
 
-from tests.truth.year.answers import RANGES, answers_after_year
+from tests.truth.year.answers import RANGES, answers_after
+from tests.truth.year.chapters import CHAPTERS
 from tests.truth.year.judge import complaints
 
 pytestmark = pytest.mark.system
 
-_SEED = int(os.environ.get("PATHFLEET_YEAR_SEED", "1"))
+_SEEDS = [int(seed) for seed in os.environ.get("PATHFLEET_YEAR_SEED", "1 2 3").split()]
 #: By a word of the complaint, an error in the report of the whole range.
 _ERRORS = {
     "unrecorded time lacks": lambda report: report["availability"]["unrecorded"].pop(),
@@ -22,9 +23,16 @@ _ERRORS = {
 }
 
 
+@pytest.mark.long_table
+@pytest.mark.parametrize("chapter", CHAPTERS)
+def test_each_node_tells_the_truth_about_one_chapter(chapter):
+    assert complaints(answers_after(_SEEDS[0], chapter), has_trends=False) == []
+
+
 @pytest.mark.long
-def test_each_node_tells_the_truth_about_13_months():
-    answers = answers_after_year(_SEED)
+@pytest.mark.parametrize("seed", _SEEDS)
+def test_each_node_tells_the_truth_about_13_months(seed):
+    answers = answers_after(seed)
     assert complaints(answers) == []
     for word, falsify in _ERRORS.items():
         wrong = copy.deepcopy(answers)

@@ -2,6 +2,7 @@
 
 import time
 
+from tests.truth.year.chapters import CHAPTERS
 from tests.truth.year.site import DAY
 from tests.truth.year.truth import clipped, minus, seconds, union
 
@@ -19,11 +20,15 @@ _EVENTS = 3
 _MONTH = 30 * DAY
 
 
-def complaints(answers):
-    """Return all that is wrong, with the question that shows it."""
+def complaints(answers, *, has_trends=True):
+    """Return all that is wrong, with the question that shows it. A stretch of some days has no trends."""
+    checks = [_recorded, _availability, _incidents, _slow_times]
+    checks += [check for chapter in CHAPTERS.values() for check in chapter.CHECKS]
+    if has_trends:
+        checks += [_worse, _days, _capacity]
     found = []
     for (node, since, until), report in answers.reports.items():
-        for check in (_recorded, _availability, _incidents, _worse, _days, _capacity, _slow_times):
+        for check in checks:
             question = f"report on {node} from {_shown(since)} to {_shown(until)}"
             found += (f"{question}: {wrong}" for wrong in check(answers.truth, report, since, until))
     for (node, guest, moment), answer in answers.tops.items():

@@ -10,6 +10,7 @@ from pathfleet.core.report.lun_contents import Range
 from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.lab.host.connections import pair_of
 from pathfleet.lab.storage.lvm import Volume
+from tests.truth.year.chapters import CHAPTERS
 from tests.truth.year.site import DAY
 
 HOUR = 3600
@@ -32,11 +33,17 @@ END = date(12, 31) + 12 * HOUR
 QUARTERS = [(date(month), min(date(month + 3), END)) for month in (1, 4, 7, 10)]
 
 
+#: The months and days on which no event of the main story can begin or last.
+_FREE_DAYS = [(month, day) for month in range(12) for day in (22, 28) if month != 9]
+
+
 class Story:
+    """The events of a site. Those of a chapter get it as their argument, and use its public members."""
+
     def __init__(self, site, witness, random):
-        self._site = site
-        self._witness = witness
-        self._random = random
+        self.site = site
+        self.witness = witness
+        self.random = random
         self._windows = count(1)
 
     def _events(self):
@@ -59,174 +66,188 @@ class Story:
             (some_time(11, 3, 20), self._patch_day),
         ]
         events += [(some_time(3, day, day + 2), self._planned_port) for day in (5, 11, 17)]
-        events += [(some_time(9, day, day + 1), partial(self._interrupt, "pve1-hba0")) for day in (21, 27)]
+        events += [(some_time(9, day, day + 1), partial(self.interrupt, "pve1-hba0")) for day in (21, 27)]
         events += [(some_time(12, day, day + 2), self._port_drops) for day in (4, 10, 15, 19)]
         events += [(date(12, day) + HOUR, partial(self._link_errors, 10 * day)) for day in range(8, 30, 3)]
         events += [(some_time(month, 24, 26), self._new_disk) for month in range(13)]
+        further = [event for chapter in CHAPTERS.values() for event in chapter.EVENTS]
+        for (month, day), event in zip(self.random.sample(_FREE_DAYS, len(further)), further, strict=True):
+            events.append((some_time(month, day, day), partial(event, self)))
         return sorted(events, key=lambda event: event[0])
 
     def _some_time(self, month, first_day, last_day):
-        return date(month, self._random.randint(first_day, last_day)) + self._random.randint(3 * HOUR, 20 * HOUR)
+        return date(month, self.random.randint(first_day, last_day)) + self.random.randint(3 * HOUR, 20 * HOUR)
 
     async def play(self):
-        for group in self._site.groups.by_name.values():
+        await self._play(self._events(), END)
+
+    async def play_chapter(self, name):
+        """Play only the events of one chapter, one on each day. Return the end of that stretch."""
+        events = enumerate(CHAPTERS[name].EVENTS, 2)
+        timed = [(self._some_time(0, day, day), partial(event, self)) for day, event in events]
+        end = date(0, len(timed) + 2) + 12 * HOUR
+        await self._play(timed, end)
+        return end
+
+    async def _play(self, events, end):
+        for group in self.site.groups.by_name.values():
             del group.volumes["vm-100-disk-0"]  # without Proxmox VE, no node knows a volume that is not active
         self._add_disk(_SOMETIMES, "vm2", "pve1")
-        await self._start_agents(*self._site.san.nodes)
-        for moment, event in self._events():
-            await self._site.skip_to(moment)
+        await self.start_agents(*self.site.san.nodes)
+        for moment, event in events:
+            await self.site.skip_to(moment)
             await event()
-        await self._site.skip_to(END)
+        await self.site.skip_to(end)
 
-    async def _start_agents(self, *hosts):
+    async def start_agents(self, *hosts):
         for host in hosts:
-            self._site.start_agent(host)
-        await self._settle()
+            self.site.start_agent(host)
+        await self.settle()
 
-    async def _stop_agents(self, *hosts):
-        await asyncio.gather(*map(self._site.stop_agent, hosts))
-        await self._settle()
+    async def stop_agents(self, *hosts):
+        await asyncio.gather(*map(self.site.stop_agent, hosts))
+        await self.settle()
 
-    async def _settle(self):
+    async def settle(self):
         await asyncio.sleep(_SETTLE_SECONDS)
 
-    async def _later(self):
-        await self._site.skip_to(time.time() + self._random.randint(8 * HOUR, DAY))
+    async def later(self):
+        await self.site.skip_to(time.time() + self.random.randint(8 * HOUR, DAY))
 
-    async def _break(self, *parts):
+    async def cut(self, *parts):
         for part in parts:
-            inflict(self._site.san, "break", part)
-        await self._settle()
+            inflict(self.site.san, "break", part)
+        await self.settle()
 
-    async def _repair(self, *parts):
+    async def repair(self, *parts):
         for part in parts:
-            relieve(self._site.san, "break", part)
-        await self._settle()
+            relieve(self.site.san, "break", part)
+        await self.settle()
 
-    async def _interrupt(self, *parts, seconds=None):
+    async def interrupt(self, *parts, seconds=None):
         """Break parts, by default for less time than the maps queue I/O."""
         for part in parts:
-            inflict(self._site.san, "break", part)
-        await asyncio.sleep(seconds or self._random.uniform(35, 48))
-        await self._repair(*parts)
+            inflict(self.site.san, "break", part)
+        await asyncio.sleep(seconds or self.random.uniform(35, 48))
+        await self.repair(*parts)
 
     async def _two_nodes_in_turn(self):
-        await self._break("switch-a")
+        await self.cut("switch-a")
         for port in ("pve1-hba1", "pve3-hba1"):
-            await self._later()
-            await self._interrupt(port)
-        await self._later()
-        await self._repair("switch-a")
+            await self.later()
+            await self.interrupt(port)
+        await self.later()
+        await self.repair("switch-a")
 
     async def _coming_and_going(self):
         """For days, each LUN has one path. One node loses that twice, and a guest of another is stopped meanwhile."""
-        await self._break("switch-b")
-        await self._break("array1-ct0")
-        for change in (self._site.workload.stop, self._site.workload.start):
-            await self._later()
+        await self.cut("switch-b")
+        await self.cut("array1-ct0")
+        for change in (self.site.workload.stop, self.site.workload.start):
+            await self.later()
             change(_SOMETIMES)
-            await self._settle()
-            await self._later()
-            await self._interrupt("pve2-hba0")
-        await self._later()
-        await self._repair("switch-b", "array1-ct0")
+            await self.settle()
+            await self.later()
+            await self.interrupt("pve2-hba0")
+        await self.later()
+        await self.repair("switch-b", "array1-ct0")
 
     async def _io_fails(self):
-        await self._interrupt("pve2-hba0", "pve2-hba1", seconds=110)
-        self._site.workload.stop(102)
-        self._site.workload.start(102)
-        await self._settle()
+        await self.interrupt("pve2-hba0", "pve2-hba1", seconds=110)
+        self.site.workload.stop(102)
+        self.site.workload.start(102)
+        await self.settle()
 
     async def _planned(self, component, part):
-        await self._site.admin.types(f"maintenance start {component} --for 1h --reason firmware --yes --force")
+        await self.site.admin.types(f"maintenance start {component} --for 1h --reason firmware --yes --force")
         await asyncio.sleep(5)
-        self._witness.is_planned = True
-        await self._interrupt(part)
-        self._witness.is_planned = False
-        await self._site.admin.types(f"maintenance end {next(self._windows)}", code=None)
+        self.witness.is_planned = True
+        await self.interrupt(part)
+        self.witness.is_planned = False
+        await self.site.admin.types(f"maintenance end {next(self._windows)}", code=None)
         await asyncio.sleep(15)
 
     async def _planned_outage(self):
-        await self._planned(f"array:{self._site.san.fabric.through('array1')[0].array.node}", "array1")
+        await self._planned(f"array:{self.site.san.fabric.through('array1')[0].array.node}", "array1")
 
     async def _planned_port(self):
         await self._planned(self._id_of("array1-ct0-p1"), "array1-ct0-p1")
 
     async def _patch_day(self):
-        self._site.workload.stop(102)
+        self.site.workload.stop(102)
         await asyncio.sleep(5)
-        await self._site.reboot("pve2", 120)
+        await self.site.reboot("pve2", 120)
         await asyncio.sleep(15)
-        self._site.workload.start(102)
-        await self._settle()
+        self.site.workload.start(102)
+        await self.settle()
 
     async def _one_agent_stops(self):
-        await self._stop_agents("pve3")
-        await self._later()
-        await self._interrupt("pve1-hba0", "pve1-hba1")
-        await self._later()
-        await self._start_agents("pve3")
-        await self._settle()
+        await self.stop_agents("pve3")
+        await self.later()
+        await self.interrupt("pve1-hba0", "pve1-hba1")
+        await self.later()
+        await self.start_agents("pve3")
+        await self.settle()
 
     async def _all_agents_stop(self):
-        hosts = list(self._site.san.nodes)
-        await self._stop_agents(*hosts)
-        await self._later()
-        await self._interrupt("array1")
-        await self._site.skip_to(time.time() + 2 * DAY)
-        await self._start_agents(*hosts)
+        hosts = list(self.site.san.nodes)
+        await self.stop_agents(*hosts)
+        await self.later()
+        await self.interrupt("array1")
+        await self.site.skip_to(time.time() + 2 * DAY)
+        await self.start_agents(*hosts)
 
     def _step_clocks(self, seconds):
-        self._witness.look()
+        self.witness.look()
         asyncio.get_running_loop().ahead += seconds
-        self._witness.look(has_stepped=True)
+        self.witness.look(has_stepped=True)
 
     async def _clock_steps_ahead(self):
         asyncio.get_running_loop().call_later(25, self._step_clocks, HOUR)
-        await self._interrupt("pve3-hba0", "pve3-hba1", seconds=48)
-        await self._settle()
+        await self.interrupt("pve3-hba0", "pve3-hba1", seconds=48)
+        await self.settle()
 
     async def _clock_steps_back(self):
         self._step_clocks(-HOUR)
-        await self._settle()
-        await self._interrupt("pve1-hba0", "pve1-hba1")
+        await self.settle()
+        await self.interrupt("pve1-hba0", "pve1-hba1")
 
     async def _noisy_neighbor(self, lun, host):
         await asyncio.sleep(300)  # a leap leaves no samples of what is usual
-        inflict(self._site.san, "noisy", lun, host)
-        await asyncio.sleep(self._random.uniform(150, 200))
-        relieve(self._site.san, "noisy", lun, host)
+        inflict(self.site.san, "noisy", lun, host)
+        await asyncio.sleep(self.random.uniform(150, 200))
+        relieve(self.site.san, "noisy", lun, host)
         await asyncio.sleep(150)
 
     def _id_of(self, port):
-        return f"array-port:{pair_of(self._site.san.fabric.through(port)[0])[1]}"
+        return f"array-port:{pair_of(self.site.san.fabric.through(port)[0])[1]}"
 
     async def _port_drops(self):
-        self._witness.truth.worn_port = self._id_of(_WORN_PORT)
-        self._witness.truth.drops.append((time.time(), 1))
-        await self._interrupt(_WORN_PORT)
+        self.witness.truth.worn_port = self._id_of(_WORN_PORT)
+        self.witness.truth.drops.append((time.time(), 1))
+        await self.interrupt(_WORN_PORT)
 
     async def _link_errors(self, errors):
-        self._witness.truth.link_errors.append((time.time(), errors))
-        for counters in self._site.counters.values():
+        self.witness.truth.link_errors.append((time.time(), errors))
+        for counters in self.site.counters.values():
             counters._errors[_WORN_PORT] += errors
         await asyncio.sleep(30)
 
     async def _new_disk(self):
         self._add_disk(103, "vm1", "pve3")
-        await self._settle()
+        await self.settle()
 
     def _add_disk(self, guest, lun, host):
-        volumes = self._site.groups.by_name[lun].volumes
+        volumes = self.site.groups.by_name[lun].volumes
         last = max(part for volume in volumes.values() for part in volume.ranges)
         name = f"vm-{guest}-disk-{len(volumes)}"
-        size = self._random.randint(4, 12) * _GIB
+        size = self.random.randint(4, 12) * _GIB
         ranges = (Range(last.wwid, last.start + last.sectors, size // 512),)
         volumes[name] = Volume(name, size, (f"pve-vm-{guest}",), {host}, guest=True, ranges=ranges)
 
     async def _lun_grows(self):
-        lun = self._site.san.fabric.lun("vm2")
-        self._site.san.fabric.resize("vm2", lun.size + 100 * _GIB)
-        for node in self._site.san.nodes.values():
+        lun = self.site.san.fabric.lun("vm2")
+        self.site.san.fabric.resize("vm2", lun.size + 100 * _GIB)
+        for node in self.site.san.nodes.values():
             node.kernel.resize(node.kernel.maps[lun.wwid], lun.size)
-        await self._settle()
+        await self.settle()

@@ -40,6 +40,7 @@ class Truth:
     The site is `recorded` or `troubled`, and a host `measured`. A guest or LUN is `without-io`, `planned`, `failing`,
     on its `last-path`, `unknown` or `flooded`, and a guest can be `flooding`. `capacity` has each change and time.
     `drops` and `link_errors` have the times and numbers of what was done to the `worn_port`, which is an id.
+    `notes` are lists that the events of a chapter leave for its checks, by a name of its choice.
     """
 
     def __init__(self, hosts):
@@ -51,6 +52,7 @@ class Truth:
         self.worn_port = None
         self.drops = []
         self.link_errors = []
+        self.notes = defaultdict(list)
 
     def times(self, state, subject=None):
         return union(self.spans[state, subject])
