@@ -97,7 +97,7 @@ class Site:
     async def has_ending_alert(self):
         async with open_store(self._url) as store:
             file = await store.read(record.FILE)
-        return any(alert.over and alert.kind == "lun" for alert in record.decode(file.content).alerts.values())
+        return any(alert.absent_since and alert.kind == "lun" for alert in record.decode(file.content).alerts.values())
 
     async def message(self, event, kind):
         """Wait for a message, and take it from those that have arrived."""

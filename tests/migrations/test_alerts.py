@@ -58,11 +58,11 @@ def test_an_alert_that_any_release_has_muted_is_sent_again_after_its_mute(field)
 @pytest.mark.parametrize(
     ("kind", "field", "ahead", "is_kept"),
     [
-        ("io-unclear", "over", 3600, False),
-        ("io-unclear", "over", 300, True),
-        ("host-port", "over", 3600, True),
-        ("host-port", "eased", 3600, False),
-        ("host-port", "eased", 300, True),
+        ("io-unclear", "absent_since", 3600, False),
+        ("io-unclear", "absent_since", 300, True),
+        ("host-port", "absent_since", 3600, True),
+        ("host-port", "milder_since", 3600, False),
+        ("host-port", "milder_since", 300, True),
     ],
 )
 def test_a_time_that_held_an_alert_open_beside_0_5_is_cleared(kind, field, ahead, is_kept):

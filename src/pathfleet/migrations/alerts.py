@@ -42,10 +42,10 @@ def migrated(record: Record, now: float, pagers: Collection[str] = ()) -> Record
 def _without_hold(alert: Alert, now: float) -> Alert:
     """Return an alert without the end or the downgrade that was put into the future for 0.5."""
     latest = now + _SKEW_SECONDS
-    if alert.over and alert.over > latest and alert.kind in _HELD_KINDS:
-        return replace(alert, over=None)
-    if alert.eased and alert.eased > latest and not alert.over:
-        return replace(alert, eased=None)
+    if alert.absent_since and alert.absent_since > latest and alert.kind in _HELD_KINDS:
+        return replace(alert, absent_since=None)
+    if alert.milder_since and alert.milder_since > latest and not alert.absent_since:
+        return replace(alert, milder_since=None)
     return alert
 
 
@@ -57,7 +57,7 @@ def _with_fields_from_title(alert: Alert) -> Alert:
         alert,
         down=alert.title.removesuffix(" is down") if alert.title.endswith(" is down") else "",
         is_slow=alert.title.endswith(" is slow"),
-        is_inherited=bool(alert.message) and not alert.over,
+        is_inherited=bool(alert.message) and not alert.absent_since,
     )
 
 

@@ -255,7 +255,7 @@ def test_a_code_of_a_later_release_is_printed_with_its_remedies() -> None:
 async def test_an_alert_without_a_problem_is_explained_and_not_accepted(node: Node) -> None:
     await node.report("b", {LUN: MapReport("failed", 0, 2)})
     waits = Alert("Port 1 is down", "host-port", "warning", 1, ("b",), "<sent>")
-    alerts = {"host-port:b/1": waits, "host-port:b/2": replace(waits, over=2), f"luns-failed:{LUN}": waits}
+    alerts = {"host-port:b/1": waits, "host-port:b/2": replace(waits, absent_since=2), f"luns-failed:{LUN}": waits}
     async with SQLiteStore(node.directory / "cluster.db", node="a") as store:
         await store.swap(record.FILE, record.encode(Record(alerts=alerts)), None)
     said = ("stays until the nodes confirm the end; first repair ", "ends by itself", "a part of the problem ")

@@ -78,12 +78,14 @@ def test_the_cluster_has_45_seconds_to_announce_affected_users(impact, age, is_o
     ("known", "routes"),
     [
         pytest.param({}, {"mail", "hook"}, id="not announced"),
-        pytest.param({"shared": announced()}, set(), id="delivered"),
-        pytest.param({"shared": announced(["hook"])}, {"hook"}, id="one waits"),
-        pytest.param({"shared": announced(["hook"], ["hook"])}, set(), id="one fails"),
-        pytest.param({"shared": announced([*ROUTES], ROUTES)}, {"mail", "hook"}, id="all fail"),
+        pytest.param({"cluster_record": announced()}, set(), id="delivered"),
+        pytest.param({"cluster_record": announced(["hook"])}, {"hook"}, id="one waits"),
+        pytest.param({"cluster_record": announced(["hook"], ["hook"])}, set(), id="one fails"),
+        pytest.param({"cluster_record": announced([*ROUTES], ROUTES)}, {"mail", "hook"}, id="all fail"),
         pytest.param({"is_decided": True}, set(), id="long known to the cluster"),
-        pytest.param({"is_decided": True, "shared": announced(["hook"])}, {"hook"}, id="long known, but one waits"),
+        pytest.param(
+            {"is_decided": True, "cluster_record": announced(["hook"])}, {"hook"}, id="long known, but one waits"
+        ),
     ],
 )
 def test_which_routes_need_a_message_of_the_node(known, routes):
@@ -94,7 +96,7 @@ def test_which_routes_need_a_message_of_the_node(known, routes):
     ("known", "deadline"),
     [
         pytest.param({}, 1045, id="not announced"),
-        pytest.param({"shared": announced(), "is_handed_over": True}, 1075, id="announced"),
+        pytest.param({"cluster_record": announced(), "is_handed_over": True}, 1075, id="announced"),
         pytest.param({"is_decided": True}, 1075, id="long known to the cluster"),
     ],
 )

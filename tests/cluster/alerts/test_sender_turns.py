@@ -113,7 +113,7 @@ async def test_a_running_node_looks_every_5_seconds():
 )
 @in_simulated_time
 async def test_only_a_wrong_end_is_corrected_out_of_turn(lost, over, is_written):
-    known = Record({f"luns-failed:{SPARE}": replace(ALERT, over=over)})
+    known = Record({f"luns-failed:{SPARE}": replace(ALERT, absent_since=over)})
     node = await sender(known, "b")
     await report(node, lost=lost)
     await steps(node, 0)
@@ -354,7 +354,7 @@ async def test_the_silence_of_a_node_without_multipathd_ends_with_a_current_repo
         del node.memory.seen["b"]
     await node.live.read()
     await steps(node, 0)
-    assert bool(node.stored.alerts["silence"].over) is ends
+    assert bool(node.stored.alerts["silence"].absent_since) is ends
 
 
 @pytest.mark.parametrize(

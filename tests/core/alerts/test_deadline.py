@@ -5,11 +5,11 @@ import pytest
 from pathfleet.core.alerts.deadline import (
     ImpactClock,
     Paged,
+    after_relapse,
     announced_impact,
-    relapsed,
     scheduled,
     undelivered_outages,
-    with_places,
+    with_further_places,
 )
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.from_problems import while_rolling
@@ -258,11 +258,11 @@ def test_only_an_unmuted_error_has_a_deadline(changes, is_overdue):
         pytest.param({"message": None}, outage("y"), False, id="not yet sent"),
         pytest.param({"severity": "warning"}, outage("y"), False, id="a warning"),
         pytest.param({"muted": 990}, outage("y"), False, id="muted"),
-        pytest.param({"over": 941}, outage("y"), True, id="gone for 59 s"),
-        pytest.param({"over": 940}, outage("y"), False, id="gone for a minute"),
-        pytest.param({"over": 950}, outage("y", since=960), True, id="gone 10 s before the next"),
-        pytest.param({"over": 950}, outage("y", since=961), False, id="gone 11 s before the next"),
-        pytest.param({"over": 950}, outage("x", since=990), True, id="the same cause is back"),
+        pytest.param({"absent_since": 941}, outage("y"), True, id="gone for 59 s"),
+        pytest.param({"absent_since": 940}, outage("y"), False, id="gone for a minute"),
+        pytest.param({"absent_since": 950}, outage("y", since=960), True, id="gone 10 s before the next"),
+        pytest.param({"absent_since": 950}, outage("y", since=961), False, id="gone 11 s before the next"),
+        pytest.param({"absent_since": 950}, outage("x", since=990), True, id="the same cause is back"),
         pytest.param({}, outage("x", "vm", "db"), False, id="a further user"),
         pytest.param({}, replace(outage("x"), impact=WIDER), True, id="a further place of the same cause"),
         pytest.param({}, replace(outage("y"), impact=WIDER), False, id="a further place of another cause"),
@@ -275,7 +275,7 @@ def test_an_outage_needs_no_page_while_an_open_error_has_announced_it(changes, c
 
 @pytest.mark.parametrize("still_open", ["x", "y"])
 def test_an_error_that_is_over_does_not_hide_an_open_one(still_open):
-    alerts = dict.fromkeys("xy", replace(SENT, over=950)) | {still_open: SENT}
+    alerts = dict.fromkeys("xy", replace(SENT, absent_since=950)) | {still_open: SENT}
     assert Paged(alerts, 1000).covers(outage("z", since=990))
 
 
@@ -295,8 +295,12 @@ FIFTY_LUNS = tuple(f"lun{number}" for number in range(50))
         pytest.param(
             {"items": (replace(ITEM, kind="size-differs", cause=None),)}, {}, False, id="an error about sizes"
         ),
-        pytest.param({"marked": 500}, {"id": "x", "nodes": ("a", "b")}, True, id="the same cause on a further node"),
-        pytest.param({"marked": 500}, {"id": "x", "marks": ("db",)}, False, id="the same cause with a further guest"),
+        pytest.param(
+            {"marks_sent_at": 500}, {"id": "x", "nodes": ("a", "b")}, True, id="the same cause on a further node"
+        ),
+        pytest.param(
+            {"marks_sent_at": 500}, {"id": "x", "marks": ("db",)}, False, id="the same cause with a further guest"
+        ),
         pytest.param({}, {"id": "x", "marks": ("db",)}, True, id="the guests were dropped too"),
         pytest.param({}, {"kind": "io-failed"}, False, id="failed I/O after an outage"),
     ],
@@ -394,26 +398,26 @@ def test_earlier_users_count_as_announced_only_while_the_error_is_open(changes, 
     ],
 )
 def test_further_places_but_not_users_join_an_alert_without_a_message(before, impact, after):
-    alert = with_places(replace(SENT, impact=marks(before)), replace(outage("x"), impact=impact))
+    alert = with_further_places(replace(SENT, impact=marks(before)), replace(outage("x"), impact=impact))
     assert alert.impact == marks(after)
 
 
-GONE = replace(SENT, over=900)
-FAILED_IO = replace(SENT, kind="io-failed", marked=900)
-FAILED_IO_GONE = replace(FAILED_IO, over=900)
+GONE = replace(SENT, absent_since=900)
+FAILED_IO = replace(SENT, kind="io-failed", marks_sent_at=900)
+FAILED_IO_GONE = replace(FAILED_IO, absent_since=900)
 
 
 @pytest.mark.parametrize(
     ("alert", "failed_io", "is_news"),
     [
         pytest.param(GONE, FAILED_IO, True, id="sent as it ended"),
-        pytest.param(replace(SENT, eased=900), FAILED_IO, True, id="sent as it became a warning"),
-        pytest.param(GONE, replace(FAILED_IO, marked=899), False, id="sent before it ended"),
-        pytest.param(GONE, replace(FAILED_IO, marked=None), False, id="not sent yet"),
+        pytest.param(replace(SENT, milder_since=900), FAILED_IO, True, id="sent as it became a warning"),
+        pytest.param(GONE, replace(FAILED_IO, marks_sent_at=899), False, id="sent before it ended"),
+        pytest.param(GONE, replace(FAILED_IO, marks_sent_at=None), False, id="not sent yet"),
         pytest.param(GONE, replace(FAILED_IO, nodes=("b",)), False, id="about another node"),
         pytest.param(SENT, FAILED_IO, False, id="it never ended"),
         pytest.param(FAILED_IO_GONE, FAILED_IO_GONE, False, id="the failed I/O itself is back"),
     ],
 )
 def test_users_are_news_again_after_a_message_about_their_failed_io(alert, failed_io, is_news):
-    assert relapsed(alert, outage("x"), failed_io).impact == marks(["a"] if is_news else ["a", "vm"])
+    assert after_relapse(alert, outage("x"), failed_io).impact == marks(["a"] if is_news else ["a", "vm"])

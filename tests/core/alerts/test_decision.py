@@ -231,7 +231,7 @@ def test_another_failure_does_not_restart_the_wait_of_a_port_that_comes_and_goes
 def test_an_error_is_sent_again_for_further_guests_but_not_because_an_old_node_dropped_its_marks() -> None:
     story, error = Story(), replace(SWITCH, severity="error", delay=0, nodes=("a",), marks=("one",))
     assert story.at(0, error) == ["Switch 1 is down"]
-    alerts = {name: replace(each, marks=(), marked=None) for name, each in story.record.alerts.items()}
+    alerts = {name: replace(each, marks=(), marks_sent_at=None) for name, each in story.record.alerts.items()}
     story.record = replace(story.record, alerts=alerts)
     assert story.at(100, error) == []
     assert story.at(5, replace(error, marks=("one", "two"))) == ["Switch 1 is down"]

@@ -19,7 +19,7 @@ WORSE = ("error", "alert: down; guests include VM 106")
         pytest.param({}, {"a": WAITING}, [], id="not due"),
         pytest.param({"a": WAITING}, {}, [], id="too short"),
         pytest.param({"a": WAITING}, {"a": OPEN}, [BEGAN], id="due"),
-        pytest.param({"a": OPEN}, {"a": replace(OPEN, over=5)}, [], id="the end is not confirmed"),
+        pytest.param({"a": OPEN}, {"a": replace(OPEN, absent_since=5)}, [], id="the end is not confirmed"),
         pytest.param({"a": OPEN}, {}, [("info", "alert ended: down")], id="over"),
         pytest.param({"a": OPEN}, {"a": OUTAGE}, [WORSE], id="worse"),
         pytest.param({"a": OUTAGE}, {"a": OPEN}, [BEGAN], id="downgraded"),

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core.alerts import node_impact
+from pathfleet.core.alerts import node_handover, node_impact
 from pathfleet.core.alerts.deadline import waiting_outages
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.from_problems import of_problems
@@ -25,7 +25,7 @@ ITEM = Item("of-cluster", ARRAY.id, "array", "error", ARRAY.title, ("a", "b"), (
 ALERT = Alert(ARRAY.title, "array", "error", NOW, ("b",), "<cluster>", ("mail", "hook"), items=(ITEM,))
 BEGIN = Message("<cluster>", "begin", "error", NOW, ARRAY.title, "", ("hook",), alerts=(ITEM,))
 OWN_ITEM = Item("of-node", OWN.id, OWN.kind, "error", OWN.title, ("a",), ("x",))
-OWN_ALERT = Alert(OWN.title, OWN.kind, "error", NOW, ("a",), "<own>", ("pager",), over=NOW, items=(OWN_ITEM,))
+OWN_ALERT = Alert(OWN.title, OWN.kind, "error", NOW, ("a",), "<own>", ("pager",), absent_since=NOW, items=(OWN_ITEM,))
 
 
 def hitting(*users, overdue=()):
@@ -109,7 +109,7 @@ def test_failed_io_keeps_its_explanation_and_names_the_guest_in_the_title():
         pytest.param(ALERT, True, id="an open error"),
         pytest.param(replace(ALERT, message=None), False, id="not announced"),
         pytest.param(replace(ALERT, severity="warning"), False, id="a warning"),
-        pytest.param(replace(ALERT, over=NOW), False, id="about to end"),
+        pytest.param(replace(ALERT, absent_since=NOW), False, id="about to end"),
         pytest.param(about(nodes=("b",)), False, id="about another node"),
         pytest.param(about(nodes=()), True, id="no room for its nodes"),
         pytest.param(about(kind="io-failed"), False, id="about failed I/O"),
@@ -118,7 +118,7 @@ def test_failed_io_keeps_its_explanation_and_names_the_guest_in_the_title():
     ],
 )
 def test_which_alert_of_the_cluster_announces_a_lost_lun(alert, counts):
-    assert node_impact.announcements(Record({ARRAY.id: alert}), OWN) == [alert] * counts
+    assert node_handover.announcements(Record({ARRAY.id: alert}), OWN) == [alert] * counts
 
 
 @pytest.mark.parametrize(
@@ -134,7 +134,7 @@ def test_which_alert_of_the_cluster_announces_a_lost_lun(alert, counts):
 def test_the_cluster_must_have_announced_every_user(announced, counts):
     alerts = {f"array:{number}": replace(ALERT, **fields) for number, fields in enumerate(announced)}
     own = replace(OWN, impact=hitting(VM1, VM2), marks=(VM1, VM2))
-    assert node_impact.announcements(Record(alerts), own) == [*alerts.values()] * counts
+    assert node_handover.announcements(Record(alerts), own) == [*alerts.values()] * counts
 
 
 @pytest.mark.parametrize(
@@ -147,12 +147,12 @@ def test_the_cluster_must_have_announced_every_user(announced, counts):
     ],
 )
 def test_which_routes_have_the_announcement(alert, waiting, informed):
-    assert node_impact.informed_routes(Record({ARRAY.id: alert}, waiting), OWN) == informed
+    assert node_handover.informed_routes(Record({ARRAY.id: alert}, waiting), OWN) == informed
 
 
 def test_only_a_route_that_refused_its_last_message_fails():
     shared = Record(routes={"mail": RouteState(accepted=NOW), "hook": RouteState(failing=NOW)})
-    assert node_impact.failing_routes(shared) == {"hook"}
+    assert node_handover.failing_routes(shared) == {"hook"}
 
 
 def mute(code="part-down", accepted="error", node="a", lun="x", paths=0):
@@ -183,9 +183,9 @@ def test_a_node_is_silent_only_about_an_outage_that_an_admin_has_accepted(change
 def test_the_cluster_gets_the_alerts_and_messages_of_a_node_once():
     message = replace(BEGIN, id="<own>")
     own = Record({OWN.id: OWN_ALERT}, (message,))
-    after = node_impact.handed_over(Record({ARRAY.id: ALERT}, (BEGIN,)), own)
+    after = node_handover.handed_over(Record({ARRAY.id: ALERT}, (BEGIN,)), own)
     assert after == Record({ARRAY.id: ALERT, OWN.id: OWN_ALERT}, (BEGIN, message))
-    assert node_impact.handed_over(after, own) == after
+    assert node_handover.handed_over(after, own) == after
 
 
 CONTINUED, KEPT_OPEN, ENDING = {ARRAY.id: None}, {OWN.id: None}, {OWN.id: NOW}
@@ -205,18 +205,18 @@ CONTINUED, KEPT_OPEN, ENDING = {ARRAY.id: None}, {OWN.id: None}, {OWN.id: NOW}
     ],
 )
 def test_which_problem_of_the_cluster_continues_the_alert_of_a_node(changes, over):
-    after = node_impact.adopted(Record({"array:2": ALERT, OWN.id: OWN_ALERT}), [replace(ARRAY, **changes)])
-    assert {name: alert.over for name, alert in after.alerts.items()} == {"array:2": None, **over}
+    after = node_handover.adopted(Record({"array:2": ALERT, OWN.id: OWN_ALERT}), [replace(ARRAY, **changes)])
+    assert {name: alert.absent_since for name, alert in after.alerts.items()} == {"array:2": None, **over}
 
 
 def test_an_alert_without_room_for_its_luns_is_continued():
     own = replace(OWN_ALERT, items=(replace(OWN_ITEM, luns=()),))
-    assert [*node_impact.adopted(Record({OWN.id: own}), [ARRAY]).alerts] == [ARRAY.id]
+    assert [*node_handover.adopted(Record({OWN.id: own}), [ARRAY]).alerts] == [ARRAY.id]
 
 
 @pytest.mark.parametrize("known", [{}, {ARRAY.id: replace(ALERT, message=None)}], ids=["new", "waiting"])
 def test_an_unannounced_problem_takes_over_the_message_and_incident_of_the_node(known):
-    (alert,) = node_impact.adopted(Record({**known, OWN.id: OWN_ALERT}), [ARRAY]).alerts.values()
+    (alert,) = node_handover.adopted(Record({**known, OWN.id: OWN_ALERT}), [ARRAY]).alerts.values()
     assert (alert.title, alert.message, alert.to) == ("Array 1 is down", "<own>", ("pager",))
     assert [(item.key, item.id) for item in alert.items] == [("of-node", "array:1")]
 
@@ -224,7 +224,7 @@ def test_an_unannounced_problem_takes_over_the_message_and_incident_of_the_node(
 @pytest.mark.parametrize(("before", "after"), [(VM1, VM1 + VM2), ("", "")], ids=["known users", "unknown users"])
 def test_an_announced_problem_also_gets_the_incident_and_routes_of_the_node(before, after):
     shared = Record({ARRAY.id: replace(ALERT, impact=before), OWN.id: replace(OWN_ALERT, impact=VM2)})
-    alert, own = node_impact.adopted(shared, [ARRAY]).alerts.values()
+    alert, own = node_handover.adopted(shared, [ARRAY]).alerts.values()
     assert (alert.message, alert.items, alert.impact) == ("<cluster>", (ITEM,), after)
     assert (own.part_of, own.items) == (ARRAY.id, (OWN_ITEM,))
     assert (alert.nodes, alert.to) == (("a", "b"), ("hook", "mail", "pager"))
@@ -240,7 +240,7 @@ def test_an_announced_problem_also_gets_the_incident_and_routes_of_the_node(befo
 )
 def test_the_alert_of_a_node_stays_only_for_an_incident_that_the_problem_lacks(items, names):
     shared = Record({ARRAY.id: replace(ALERT, items=items), OWN.id: OWN_ALERT})
-    assert [*node_impact.adopted(shared, [ARRAY]).alerts] == names
+    assert [*node_handover.adopted(shared, [ARRAY]).alerts] == names
 
 
 FAILED = replace(OWN, id="io-failed:cluster", kind="io-failed", marks=("old",), impact=hitting(VM1, VM2))
@@ -248,7 +248,7 @@ FAILED = replace(OWN, id="io-failed:cluster", kind="io-failed", marks=("old",), 
 
 def followed(record, condition, time):
     now = Now(time, (condition,), {"pager": Route("json://x")})
-    known = node_impact.adopted(replace(record, messages=()), now.conditions)
+    known = node_handover.adopted(replace(record, messages=()), now.conditions)
     return follow(known, now)
 
 
@@ -260,15 +260,15 @@ def followed(record, condition, time):
         ({"muted": NOW - 500, "silenced": NOW - 500}, False),
         ({"muted": NOW - 500, "silenced": NOW - 500}, True),
         ({"severity": "warning"}, False),
-        ({"eased": NOW - 500}, False),
-        ({"over": NOW - 500}, False),
+        ({"milder_since": NOW - 500}, False),
+        ({"absent_since": NOW - 500}, False),
         ({"impact": VM1}, False),
     ],
 )
 def test_an_earlier_alert_pages_again_only_for_further_guests(earlier, is_report_late, serial, users):
     alert = replace(followed(Record(), FAILED, NOW - 1000).alerts[FAILED.id], **earlier)
     own = followed(Record(), replace(FAILED, id="own-io:a", marks=("new",), impact=hitting(VM1)), NOW)
-    shared = node_impact.handed_over(Record({FAILED.id: alert}), own)
+    shared = node_handover.handed_over(Record({FAILED.id: alert}), own)
     if is_report_late:
         shared = followed(shared, replace(FAILED, muted=True), NOW + 30)
     after = followed(shared, replace(FAILED, marks=(serial,), impact=hitting(*users, overdue=users)), NOW + 60)
@@ -286,7 +286,7 @@ def test_an_earlier_alert_pages_again_only_for_further_guests(earlier, is_report
     },
 )
 def test_the_cluster_has_taken_over_an_alert_only_with_all_its_guests(alerts, is_known):
-    assert node_impact.is_in_cluster_record(Record(alerts), replace(OWN, impact=hitting(VM1, VM2))) == is_known
+    assert node_handover.is_in_cluster_record(Record(alerts), replace(OWN, impact=hitting(VM1, VM2))) == is_known
 
 
 @table(

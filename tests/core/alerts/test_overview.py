@@ -90,7 +90,7 @@ REPAIR = f"{STAYS}; first repair y5c of `pathfleet status`"
         pytest.param("w", REPORTED, problem("luns-failed"), PART, id="one LUN of a problem"),
         pytest.param("cluster", REPORTED, problem("luns-failed"), PART, id="all LUNs of a problem"),
         pytest.param("w", WAITING, problem("part-down"), ENDS, id="never sent"),
-        pytest.param("w", replace(REPORTED, over=20), problem("part-down"), ENDS, id="over"),
+        pytest.param("w", replace(REPORTED, absent_since=20), problem("part-down"), ENDS, id="over"),
         pytest.param("w", REPORTED, problem("part-down"), REPAIR, id="another problem on its node"),
         pytest.param("w", REPORTED, problem("luns-failed", wwid="x"), REPAIR, id="another LUN on its node"),
         pytest.param("w", REPORTED, problem("part-down", node="b"), STAYS, id="a problem elsewhere"),

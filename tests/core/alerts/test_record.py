@@ -93,7 +93,7 @@ def test_a_page_whose_end_waits_behind_it_is_outdated_and_still_pages(rows, late
     assert (late.title, late.event, late.key, late.alerts) == ("[c] Outdated: x", "begin", "x", PAGE.alerts)
 
 
-@pytest.mark.parametrize("row", [replace(ROW, over=20), replace(ROW, eased=20)])
+@pytest.mark.parametrize("row", [replace(ROW, absent_since=20), replace(ROW, milder_since=20)])
 def test_a_page_says_that_it_is_late_but_is_not_outdated_while_its_outage_can_return(row) -> None:
     late = retried(PAGE, {"x": row})
     assert late.text.startswith("This message is late. The outage seems to be over")
@@ -222,16 +222,16 @@ def test_more_problems_than_the_record_holds_are_still_sent_and_end() -> None:
 
 def test_a_removed_route_leaves_nothing_behind() -> None:
     known = outbox.refused(Record(messages=(FIRST,)), "a", "refused", 1000)
-    left = outbox.of_routes(known, {"b": Route("x://y")})
+    left = outbox.without_removed_routes(known, {"b": Route("x://y")})
     assert (left.messages[0].to, left.routes) == (("b",), {})
-    assert outbox.of_routes(left, {}).messages == ()
+    assert outbox.without_removed_routes(left, {}).messages == ()
 
 
 @pytest.mark.parametrize(("waiting", "informed"), [((FIRST,), ("b",)), ((), ("a", "b"))], ids=["waits", "accepted"])
 def test_a_removed_route_counts_as_informed_only_if_it_accepted_the_message(waiting, informed):
     alert = Alert("LUN w has failed", "luns-failed", "error", 10, ("a",), message=FIRST.id, to=("a", "b"))
     known = Record({"lun:w": alert}, messages=waiting, routes={"a": RouteState()})
-    assert outbox.of_routes(known, {"b": Route("x://y")}).alerts["lun:w"].to == informed
+    assert outbox.without_removed_routes(known, {"b": Route("x://y")}).alerts["lun:w"].to == informed
 
 
 def test_the_record_survives_encoding_and_garbage_is_an_empty_one() -> None:

@@ -8,12 +8,12 @@ from pathfleet.core.alerts.state import Sighting, State, entered, moved, state_o
 
 BEGAN, CHANGED, NOW = 100, 200, 300
 WAITING = Alert("Port 1 is down", "host-port", "error", BEGAN)
-HIDDEN = replace(WAITING, over=CHANGED)
+HIDDEN = replace(WAITING, absent_since=CHANGED)
 OPEN = replace(WAITING, message="sent")
 MUTED = replace(OPEN, muted=CHANGED)
-EASING = replace(OPEN, eased=CHANGED)
-ENDING = replace(OPEN, over=CHANGED)
-FADING = replace(OPEN, over=CHANGED, eased=CHANGED)
+EASING = replace(OPEN, milder_since=CHANGED)
+ENDING = replace(OPEN, absent_since=CHANGED)
+FADING = replace(OPEN, absent_since=CHANGED, milder_since=CHANGED)
 
 
 @pytest.mark.parametrize(
@@ -27,7 +27,7 @@ FADING = replace(OPEN, over=CHANGED, eased=CHANGED)
         pytest.param(OPEN, Sighting.MUTED, State.MUTED, NOW, id="newly muted"),
         pytest.param(MUTED, Sighting.PRESENT, State.MUTED, CHANGED, id="unmuted but not yet sent again"),
         pytest.param(MUTED, Sighting.MILDER, State.EASING, NOW, id="muted and milder"),
-        pytest.param(replace(MUTED, over=250), Sighting.PRESENT, State.MUTED, CHANGED, id="muted and back"),
+        pytest.param(replace(MUTED, absent_since=250), Sighting.PRESENT, State.MUTED, CHANGED, id="muted and back"),
         pytest.param(EASING, Sighting.MILDER, State.EASING, CHANGED, id="still milder"),
         pytest.param(EASING, Sighting.UNKNOWN, State.OPEN, BEGAN, id="milder and then silent"),
         pytest.param(OPEN, Sighting.HARMLESS, State.FADING, NOW, id="newly harmless"),

@@ -33,7 +33,10 @@ class Conditions:
         self.onsets = Onsets()
 
     def current(self) -> tuple[Condition, ...]:
-        """Return all current problems."""
+        """Return the current problems as conditions, with the times that decide when their alerts are due.
+
+        Each call also notes these times: when an outage began, and how long it has waited for its cause.
+        """
         self._live.review()
         view, now = self._live.view, self._wall_clock()
         examined = replace(view.examined(now), noticed=view.noticed)
@@ -47,7 +50,8 @@ class Conditions:
             assumed_lag = REFRESH if view.fabric.is_common_loss(condition.id) else 0
             lag = max(measured_lag, assumed_lag) + age_of_view
             dated.append(replace(condition, appeared=view.fabric.appeared(condition.id), lag=lag))
-        return self._impact_clock.timed(self.onsets.dated(dated, examined.columns, int(now)), time.monotonic())
+        with_onsets = self.onsets.dated(dated, examined.columns, int(now))
+        return self._impact_clock.timed(with_onsets, time.monotonic())
 
     def harm(self, conditions: Collection[Condition]) -> tuple[Harm, ...]:
         """Return the harm of some of the `current` problems."""

@@ -130,7 +130,8 @@ def _after_refusal(attempt: Attempt, error: PathfleetError, now: int) -> Result:
     """Return the result of a refused attempt. It is final if another try would send some receivers a copy."""
     if not isinstance(error, PartlyDelivered):
         return Result(attempt, now, error=str(error), reached=attempt.message.reached)
-    if error.reached and (attempt.can_resume or error.may_repeat):
+    can_retry_the_rest = error.reached and (attempt.can_resume or error.may_repeat)
+    if can_retry_the_rest:
         return Result(attempt, now, error=str(error), reached=error.reached)
     partly = deliveries.of_message(attempt.message, attempt.name, "partly", now, str(error), targets=error.targets)
     return Result(attempt, now, partly)

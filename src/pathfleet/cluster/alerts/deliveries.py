@@ -25,11 +25,12 @@ async def read(store: Store, now: int) -> Deliveries:
     """Return all deliveries. If they cannot be read, all time is a gap."""
     try:
         file = await store.read(deliveries.FILE)
-        kept = await store.read(record.FILE)
-        if kept and record.FORM.is_later(kept.content):  # nodes then send without writing either file
+        stored_record = await store.read(record.FILE)
+        # nodes cannot write the record of a later release, and then send without adding to the list
+        if stored_record and record.FORM.is_later(stored_record.content):
             return Deliveries(gaps=((0, now),))
-        known = record_file.decode(kept.content) if kept else None
-        if not kept and await store.read(routes.FILE):
+        known = record_file.decode(stored_record.content) if stored_record else None
+        if not stored_record and await store.read(routes.FILE):
             known = Record()  # a backup has the routes, but not what they got
         return deliveries.decode(file.content if file else None, known, now)
     except PathfleetError as error:
@@ -48,6 +49,7 @@ async def correct_times(store: Store, correct: Callable[[int], int]) -> None:
 
 
 async def _change(store: Store, change: Callable[[bytes | None], bytes | None]) -> None:
+    """Change the list in the store. A failure or a slow store is only logged, because no alert may wait for it."""
     try:
         async with asyncio.timeout(_WRITE_SECONDS):
             await change_file(store, deliveries.FILE, change, form=deliveries.FORM)

@@ -26,7 +26,7 @@ from pathfleet.cluster.alerts.node_state import OwnStateFile, Unsent
 from pathfleet.cluster.alerts.node_view import OwnImpact, OwnView, overdue_among
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.alerts import node_impact, outbox, record
+from pathfleet.core.alerts import node_handover, node_impact, outbox, record
 from pathfleet.core.alerts.aftermath import aftermath_of, run_states
 from pathfleet.core.alerts.conditions import Condition, expected_of
 from pathfleet.core.alerts.decision import follow
@@ -89,11 +89,16 @@ class OwnAlerts:
         ask_permit: Callable[[Permits, bool], Awaitable[Permit]],
         boot: str | None = None,
     ) -> None:
+        """Resume the state that an earlier agent has left in `directory`, and let the cluster's sender see it.
+
+        `alerts` is that sender. `boot` identifies this boot of the node, because monotonic times are valid only in
+        one.
+        """
         self.permits = Permits()
         self._node = store.node or ""
         self._store = store
         self._live = live
-        self._alerts = alerts
+        self._cluster_sender = alerts
         self._report = report
         self._is_large = is_large
         self._ask_permit = ask_permit
@@ -103,22 +108,22 @@ class OwnAlerts:
         #: Without these, an agent that keeps crashing would never finish a wait.
         self._overdue_at_start = overdue_among(self._state.unsent, self._started_at)
         #: None while this node is healthy, to save time and memory.
-        self._own: OwnView | None = None
+        self._own_view: OwnView | None = None
         self._sending: asyncio.Task[None] | None = None
         self._next_permit_at = 0.0
         self._next_read_at = 0.0
         #: The state of the store's files and of the impacts at the last read.
-        self._read_for: object = None
+        self._last_read_for: object = None
         alerts.sent_alone = self._sent_alone
 
     @property
     def own_view(self) -> OwnView | None:
         """This node's view of itself, None while it is healthy."""
-        return self._own
+        return self._own_view
 
     @property
     def _impacts(self) -> Mapping[str, OwnImpact]:
-        return self._own.impacts if self._own else {}
+        return self._own_view.impacts if self._own_view else {}
 
     @property
     def routes(self) -> Mapping[str, Route]:
@@ -135,15 +140,15 @@ class OwnAlerts:
     def status(self) -> Status | None:
         """Return the status of only this node, if it has an impact and cannot use the store."""
         trouble = self.store_trouble
-        if trouble and self._own and self._own.conditions:
-            return self._own.status(trouble, time.time())
+        if trouble and self._own_view and self._own_view.conditions:
+            return self._own_view.status(trouble, time.time())
         return None
 
     def conditions(self) -> tuple[Condition, ...]:
         """Return the current alerts of this node while it cannot use the store, with or without a route."""
-        if not (self._own and self.store_trouble):
+        if not (self._own_view and self.store_trouble):
             return ()
-        present = (impact for impact in self._own.impacts.values() if impact.is_present)
+        present = (impact for impact in self._own_view.impacts.values() if impact.is_present)
         return tuple(impact.condition for impact in present if impact.is_due(time.monotonic()))
 
     async def run(self) -> None:
@@ -152,12 +157,12 @@ class OwnAlerts:
             tasks.create_task(self._report_store_failures())
             while True:
                 await asyncio.sleep(_STEP_SECONDS)
-                self._alerts.has_clock_stepped()  # else a step would be noticed only at the next outage
+                self._cluster_sender.has_clock_stepped()  # else a step would be noticed only at the next outage
                 if own := self._update_own_view():
                     await self._decide(own)
                 self._note_unsent()
                 if self._due() and not self._is_sending:
-                    self._sending = tasks.create_task(deliver_due(self._due, self._alerts.deliver, self._note))
+                    self._sending = tasks.create_task(deliver_due(self._due, self._cluster_sender.deliver, self._note))
 
     async def _report_store_failures(self) -> None:
         """Send a lasting failure of the store when it is this node's turn, until cancelled."""
@@ -165,15 +170,16 @@ class OwnAlerts:
             await asyncio.sleep(_STEP_SECONDS)
             why = self._live.outage or self._report.store_error
             if not why or self._is_quorum_away():
-                continue
+                continue  # the store works, or is down only because of a clean shutdown
             self._copy_from_cluster_sender()
             senders = self._state.senders or (self._node,)
             if self._node in senders:
+                # the number of earlier failures makes the id of the message the same on all nodes
                 known = Record(outages=self._state.store_failures)
                 # in a large cluster, the cluster's sender reads the routes sooner than this one
-                now = replace(self._now(()), routes=self._alerts.routes or self._state.routes)
-                is_known_old = not self._alerts.has_record
-                await self._alerts.store_failure.step(why, now, senders, known, is_known_old=is_known_old)
+                now = replace(self._now(()), routes=self._cluster_sender.routes or self._state.routes)
+                is_known_old = not self._cluster_sender.has_record
+                await self._cluster_sender.store_failure.step(why, now, senders, known, is_known_old=is_known_old)
 
     def _is_quorum_away(self) -> bool:
         """Return whether clean shutdowns have left no majority, as each reboot does in a cluster of two nodes."""
@@ -185,28 +191,32 @@ class OwnAlerts:
         """Return the input of a decision about these conditions, as far as it needs no view."""
         zone = datetime.now().astimezone().tzinfo or UTC
         now = Now(int(time.time()), conditions, self._state.routes, zone=zone, cluster=self._state.cluster)
-        watched = self._own.onsets.watched if self._own else {}
-        return replace(now, has_clock_stepped=self._alerts.has_clock_stepped(), watched=watched)
+        watched = self._own_view.onsets.watched if self._own_view else {}
+        return replace(now, has_clock_stepped=self._cluster_sender.has_clock_stepped(), watched=watched)
 
     def _update_own_view(self) -> OwnView | None:
-        """Return the current view of this node, None if it needs none. Pass lost LUNs on to the cluster's view."""
+        """Judge this node by its latest readings, and return that view. A healthy node needs none, and gets None.
+
+        While the store lacks an impact, the cluster's view on this node gets these readings too, so that it shows the
+        impact.
+        """
         # until the store works again, its last report of this node must not return, even after a repair
         replaces_stored_report = bool(self.store_trouble and self._live.own_values)
-        awaits_an_end = bool(self._state.record.alerts or self._impacts)
-        needs_view = replaces_stored_report or awaits_an_end or self._report.may_have_impact
+        has_alert_to_end = bool(self._state.record.alerts or self._impacts)
+        needs_view = replaces_stored_report or has_alert_to_end or self._report.may_have_impact
         values = self._report.values() if needs_view else None
         if values is None:
-            self._own = self._live.own_values = None
+            self._own_view = self._live.own_values = None
             return None
         now = time.time()
-        own = self._own = self._own or OwnView(self._node, now)
+        own = self._own_view = self._own_view or OwnView(self._node, now)
         own.judge(values, self._state.files, now)
         own.follow(
             now,
             time.monotonic(),
             has_store=not self.store_trouble,
             overdue=self._overdue_at_start,
-            may_lack_standby=self._alerts.may_lack_standby(),
+            may_lack_standby=self._cluster_sender.may_lack_standby(),
         )
         if self._live.outage:
             own.forget_unconfirmed_records()
@@ -215,24 +225,24 @@ class OwnAlerts:
         return own
 
     def _note_unsent(self) -> None:
-        """Note for the state file since when each impact needs its message, so that a crash loop cannot delay it."""
+        """Note for the state file since when each impact lacks its message, so that a crash loop cannot delay that."""
         clock = time.monotonic()
         before = self._state.unsent
-        names = self._own.unannounced(self._state.routes, time.time()) if self._own else set()
+        names = self._own_view.unannounced(self._state.routes, time.time()) if self._own_view else set()
         if clock - self._started_at < _STARTING_SECONDS:
             names |= before.keys() - self._impacts.keys()  # the new agent may not have found these again yet
-        else:
+        else:  # an impact that begins from now on is a new one
             self._overdue_at_start.clear()
-        names -= self._state.record.alerts.keys()
+        names -= self._state.record.alerts.keys()  # this node has a message for these
         if names != before.keys():
             self._state = replace(self._state, unsent={name: before.get(name, Unsent(clock)) for name in names})
 
     async def _decide(self, own: OwnView) -> None:
-        """Add the messages that are due to this node's record."""
+        """Update this node's record: begin the alerts that it must send itself, and continue or end its open ones."""
         clock = time.monotonic()
         due = [impact.condition for impact in own.impacts.values() if self._needs_own_message(impact, clock)]
         new = await self._permitted(due)
-        before = outbox.of_routes(self._state.record, self._state.routes)
+        before = outbox.without_removed_routes(self._state.record, self._state.routes)
         present = (impact.condition for impact in own.impacts.values() if impact.is_present)
         lasting = [condition for condition in present if condition.id in before.alerts]
         now = replace(
@@ -265,20 +275,27 @@ class OwnAlerts:
             return False
         if not impact.is_due(clock) or impact.is_gathering(clock) or not impact.uninformed(self._state.routes):
             return False
-        if not self.store_trouble and (not impact.is_overdue(clock) or impact.informed(self._state.routes)):
-            return False  # while the store works, this node steps in only if the cluster has reached no route in time
+        if not self.store_trouble:  # this node then steps in only if the cluster has reached no route in time
+            is_cluster_late = impact.is_overdue(clock) and not impact.informed(self._state.routes)
+            if not is_cluster_late:
+                return False
         return not self._is_muted_in_cluster(impact.condition)
 
     def _is_muted_in_cluster(self, own: Condition) -> bool:
         """Return whether the cluster's view has the impact only under causes that are muted."""
         if not self._live.ready:
             return False
-        on_node = (condition for condition in self._alerts.conditions.current() if self._node in condition.nodes)
+        on_node = (
+            condition for condition in self._cluster_sender.conditions.current() if self._node in condition.nodes
+        )
         same = [condition for condition in on_node if node_impact.own_id(condition, self._node) == own.id]
         return bool(same) and all(condition.muted for condition in same)
 
     async def _permitted(self, new: list[Condition]) -> list[Condition]:
-        """Return the new impacts, unless too many nodes of a large cluster have just sent theirs."""
+        """Return the `new` impacts if this node may send them now, or else an empty list.
+
+        In a large cluster it needs a permit, so that one failure does not page from each node.
+        """
         if not new or not self._is_large():
             return new
         if time.monotonic() < self._next_permit_at:
@@ -311,7 +328,7 @@ class OwnAlerts:
             await self._file.keep(self._state)
 
     async def follow_store(self) -> None:
-        """Exchange with the open store what each side lacks, until cancelled."""
+        """Copy from the store what this node needs to alert without it, and hand its alerts over, until cancelled."""
         while True:
             await asyncio.sleep(_STEP_SECONDS)
             try:
@@ -335,19 +352,23 @@ class OwnAlerts:
     def _copy_from_cluster_sender(self) -> None:
         """Keep what all nodes need to send the same message about a failure of the store, and only one of them."""
         if self._live.ready or self._is_large():
-            self._state = replace(self._state, senders=tuple(self._alerts.sender_names()))
-        if self._alerts.has_record:
-            self._state = replace(self._state, store_failures=self._alerts.record.outages)
+            self._state = replace(self._state, senders=tuple(self._cluster_sender.sender_names()))
+        if self._cluster_sender.has_record:
+            self._state = replace(self._state, store_failures=self._cluster_sender.record.outages)
 
     async def _read_if_needed(self) -> None:
-        """Read the routes after a change, and during an impact the cluster's alerts. Raises PathfleetError."""
+        """Read the routes and the cluster's record again if they can be out of date. Raises PathfleetError.
+
+        That is after a change of the store's files or of the impacts, and just before this node steps in.
+        """
         # the first report of an overloaded node is late although the store works
         is_starting = self._report.is_first and not self._live.outage
         # the cluster can have announced only an impact that it has seen
         impacts = [impact for impact in self._impacts.values() if impact.has_had_store or is_starting]
-        occasion = self._live.file_changes, [impact.first_seen for impact in impacts]
+        # a value that changes with each change of the store's files, and with each new impact
+        read_for = self._live.file_changes, [impact.first_seen for impact in impacts]
         clock = time.monotonic()
-        may_read_news = occasion != self._read_for and clock >= self._next_read_at
+        may_read_news = read_for != self._last_read_for and clock >= self._next_read_at
         soon = clock + 2 * _STEP_SECONDS
         # a last look just before this node steps in, so that it does not repeat the cluster
         is_about_to_send = any(impact.is_overdue(soon) and not impact.is_overdue(clock) for impact in impacts)
@@ -356,22 +377,23 @@ class OwnAlerts:
         if self._is_large():
             self._next_read_at = clock + _LARGE_SECONDS
         await self._read_cluster_record(impacts)
-        routes = await self._alerts.read_routes()
-        if routes and not self._state.routes:  # the cluster's time to send begins with its first route
+        routes = await self._cluster_sender.read_routes()
+        if routes and not self._state.routes:  # the cluster could not send before it had a route
             for impact in impacts:
-                impact.grown_at = clock
+                impact.deadline_start = clock
         self._state = replace(self._state, routes=routes)
-        self._read_for = occasion
+        self._last_read_for = read_for
 
     async def _read_cluster_record(self, impacts: list[OwnImpact]) -> None:
-        """Give the cluster's current record to the impacts that a route still lacks. Raises StoreError."""
-        unserved = [impact for impact in impacts if impact.uninformed(self._state.routes)]
-        if not unserved:
+        """Read what the cluster has sent, for the impacts that a route may still lack. Raises StoreError."""
+        with_uninformed_routes = [impact for impact in impacts if impact.uninformed(self._state.routes)]
+        if not with_uninformed_routes:
             return
         file = await self._store.read(record.FILE)
-        for impact in unserved:
-            impact.shared = record_file.decode(file.content if file else None)
-            if file and record.FORM.is_later(file.content):  # nodes then send without writing it
+        for impact in with_uninformed_routes:
+            impact.cluster_record = record_file.decode(file.content if file else None)
+            # nodes cannot write the record of a later release, so it does not show what they have sent
+            if file and record.FORM.is_later(file.content):
                 impact.is_decided = impact.has_had_store
 
     def _sent_alone(self) -> Record:
@@ -387,23 +409,26 @@ class OwnAlerts:
         return all(message.event == "begin" and item.id in known for message in messages for item in message.alerts)
 
     async def _hand_over(self) -> None:
-        """Leave open alerts and waiting messages to the cluster, and list the deliveries. Raises StoreError."""
+        """Move this node's alerts and waiting messages to the cluster's record, which continues and ends them.
+
+        Its finished deliveries go to the cluster's list. Raises StoreError.
+        """
         state_before = self._state
         if not (state_before.record.alerts or state_before.record.messages or state_before.deliveries):
             return
-        if self._alerts.later_senders():  # a write would drop what only their release knows
+        if self._cluster_sender.later_senders():  # a write would drop what only their release knows
             return
         if self._is_sending and not state_before.deliveries:
             return  # no route has the alert yet, and the cluster may be stuck
-        # no route has it, and none needs it
+        # what no route has got, and the cluster has announced itself, is dropped
         is_redundant = not state_before.deliveries and self._only_repeats_cluster()
         own = Record() if is_redundant else state_before.record
-        before, after = await record_file.change_record(self._store, partial(node_impact.handed_over, own=own))
+        before, after = await record_file.change_record(self._store, partial(node_handover.handed_over, own=own))
         if self._state.record.alerts != state_before.record.alerts:  # the next step hands over the news
             return
         finished = self._state.deliveries
         self._state = replace(self._state, record=Record(), deliveries=())
         for impact in self._impacts.values():
-            impact.shared = after
+            impact.cluster_record = after
             impact.is_handed_over |= impact.condition.id in state_before.record.alerts
         await alert_deliveries.add(self._store, finished, before or Record(), after, int(time.time()))

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.cluster.alerts.node_state import Unsent
-from pathfleet.core.alerts import node_impact
+from pathfleet.core.alerts import node_handover, node_impact
 from pathfleet.core.alerts.conditions import Condition, harm_of, problems_of
 from pathfleet.core.alerts.from_problems import of_problems
 from pathfleet.core.alerts.impact import LastMaps
@@ -44,17 +44,17 @@ class OwnImpact:
     condition: Condition
     first_seen: float
     last_seen: float
-    #: Since when it has not grown while the store worked.
-    shared_since: float
-    #: Since when it has a part that the cluster has yet to announce.
-    grown_at: float
+    #: Since when the cluster can have seen all of it: the store has worked, and it has not grown.
+    visible_to_cluster_since: float
+    #: Since when it has a part that the cluster has yet to announce. This node steps in `_OVERDUE_SECONDS` later.
+    deadline_start: float
     is_handed_over: bool = False  # the cluster's record has this node's alert about it
     is_present: bool = True
     is_decided: bool = False  # the cluster has announced it, or an admin has muted it
     #: Whether the store has worked during it. If not, the cluster's alerts may be about an earlier impact.
     has_had_store: bool = False
     #: The cluster's record of alerts, as last read during this impact.
-    shared: Record = field(default_factory=Record)
+    cluster_record: Record = field(default_factory=Record)
     #: Whether it is possible that no node steps in for a sender that hangs. Its end then does not stop its deadline.
     may_lack_standby: bool = False
 
@@ -64,49 +64,58 @@ class OwnImpact:
 
     def is_gathering(self, clock: float) -> bool:
         """Return whether further failed I/O is so new that it may lack LUNs, which return one after the other."""
-        return self.condition.kind == IO_FAILED and clock - self.grown_at < _HEAD_START_SECONDS
+        return self.condition.kind == IO_FAILED and clock - self.deadline_start < _HEAD_START_SECONDS
 
     def is_overdue(self, clock: float) -> bool:
-        """Return whether users are affected, and the cluster should have announced that by now."""
+        """Return whether this node must step in, because the cluster should have announced its users by now."""
         if self.is_handed_over or not node_impact.users_of(self.condition):
             return False
         has_lasted = self.last_seen - self.first_seen >= _HEAD_START_SECONDS
         keeps_deadline = self.is_present or (self.may_lack_standby and has_lasted)
-        return keeps_deadline and clock - self.grown_at >= _OVERDUE_SECONDS
+        return keeps_deadline and clock - self.deadline_start >= _OVERDUE_SECONDS
 
     def informed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return the routes that are known to have the cluster's message about it."""
         if self.is_decided:
-            return routes.keys() - node_impact.waiting_routes(self.shared, self.condition)
-        return node_impact.informed_routes(self.shared, self.condition)
+            return routes.keys() - node_handover.waiting_routes(self.cluster_record, self.condition)
+        return node_handover.informed_routes(self.cluster_record, self.condition)
 
     def is_announced(self, routes: Mapping[str, Route]) -> bool:
         """Return whether the cluster has sent it, or holds this node's own alert until a cause has settled."""
-        return node_impact.is_in_cluster_record(self.shared, self.condition) or bool(self.informed(routes))
+        return node_handover.is_in_cluster_record(self.cluster_record, self.condition) or bool(self.informed(routes))
 
     def uninformed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return the routes that need a message. One that fails is no reason to repeat it to the others."""
         informed = self.informed(routes)
         if not informed:
             return {*routes}
-        return routes.keys() - informed - node_impact.failing_routes(self.shared)
+        return routes.keys() - informed - node_handover.failing_routes(self.cluster_record)
 
     @property
     def is_covered_by_cluster(self) -> bool:
         """Whether the cluster's open errors have all of it."""
-        return bool(node_impact.announcements(self.shared, self.condition))
+        return bool(node_handover.announcements(self.cluster_record, self.condition))
 
     @property
-    def has_running_deadline(self) -> bool:
+    def has_unannounced_users(self) -> bool:
         """Whether it has users that the cluster has yet to announce."""
         return bool(node_impact.users_of(self.condition)) and not self.is_decided and not self.is_covered_by_cluster
 
     def grow(self, clock: float) -> None:
         """Note that further LUNs or users are affected. They share a deadline that is still running."""
-        if not self.has_running_deadline:
-            self.grown_at = clock
-        self.shared_since = clock
+        if not self.has_unannounced_users:
+            self.deadline_start = clock
+        self.visible_to_cluster_since = clock
         self.is_decided = self.is_handed_over = False
+
+    def note_store(self, clock: float, *, works: bool) -> None:
+        """Note whether the store works. Once the cluster has seen the impact for long enough, it counts as decided."""
+        if works:
+            self.has_had_store = True
+        else:  # the cluster cannot see it, so this time does not count
+            self.visible_to_cluster_since = clock
+        if clock - self.visible_to_cluster_since >= _DECIDED_SECONDS:
+            self.is_decided = True
 
 
 def overdue_among(unsent: Mapping[str, Unsent], clock: float) -> set[str]:
@@ -124,7 +133,7 @@ def _extent(condition: Condition) -> set[str]:
 
 
 class OwnView:
-    """A `view` with only this node, and its `impacts` by id."""
+    """This node's judgment of itself: a `view` with only this node, and by id the `impacts` that may need alerts."""
 
     def __init__(self, node: str, now: float) -> None:
         self.view = View(node)
@@ -137,10 +146,14 @@ class OwnView:
         self._files: Mapping[str, bytes] | None = None
         self._last_maps = LastMaps()
         self.onsets = Onsets(is_own=True)
+        #: When each condition was first seen.
         self._began: dict[str, float] = {}
 
     def judge(self, values: Mapping[str, bytes], files: Mapping[str, bytes], now: float) -> None:
-        """Update the view and the conditions from this node's values and the cluster's last known files."""
+        """Run the rules on this node alone, and keep as `conditions` those that it would have to send itself.
+
+        `values` are its readings, and `files` the last known files of the cluster.
+        """
         if files != self._files:
             self.view.take_files(files, now)
             self._files = files
@@ -150,8 +163,8 @@ class OwnView:
         earlier = self._last_maps.follow(examined.columns)
         conditions = of_problems(self.view.problems(now), examined, self.view.for_alerts(now), earlier)
         conditions = self.onsets.dated(conditions, examined.columns, int(now))
-        counting = (condition for condition in conditions if not condition.is_postponed)
-        self.conditions = tuple(condition for condition in counting if node_impact.own_id(condition, self._node))
+        unexplained = (condition for condition in conditions if not condition.is_postponed)  # by routine work
+        self.conditions = tuple(condition for condition in unexplained if node_impact.own_id(condition, self._node))
         self._began = {condition.id: self._began.get(condition.id, now) for condition in self.conditions}
 
     def follow(
@@ -163,15 +176,16 @@ class OwnView:
         overdue: Collection[str] = (),
         may_lack_standby: bool = False,
     ) -> None:
-        """Update the impacts from the conditions. Those that were `overdue` at a restart do not start over."""
+        """Add, extend and forget impacts, so that they match the conditions that `judge` has found.
+
+        `overdue` has the ids of those that were overdue when the agent restarted. `clock` is a monotonic time.
+        """
         present = {condition.id: condition for condition in self._joined(now, overdue, has_store=has_store)}
         for name, condition in present.items():
             if name not in self.impacts:
-                start = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS if name in overdue else clock
-                # failed I/O keeps the deadline of its outage, unless that would only race the cluster's standby
-                outage_start = self._start_of_outage_behind(condition) if may_lack_standby else None
-                grown_at = min(start, outage_start or start)
-                self.impacts[name] = OwnImpact(condition, start, clock, shared_since=clock, grown_at=grown_at)
+                self.impacts[name] = self._new_impact(
+                    condition, clock, was_overdue=name in overdue, may_lack_standby=may_lack_standby
+                )
             impact = self.impacts[name]
             if _extent(condition) - _extent(impact.condition):
                 impact.grow(clock)
@@ -179,27 +193,38 @@ class OwnView:
             impact.last_seen = clock
         for name, impact in tuple(self.impacts.items()):
             impact.is_present = name in present
-            impact.has_had_store |= has_store
             impact.may_lack_standby = may_lack_standby
-            if not has_store:  # the cluster cannot see it, so this time does not count toward its decision
-                impact.shared_since = clock
-            if clock - impact.shared_since >= _DECIDED_SECONDS:
-                impact.is_decided = True
+            impact.note_store(clock, works=has_store)
             if clock - impact.last_seen > _KEPT_SECONDS:
                 del self.impacts[name]
 
-    def _start_of_outage_behind(self, condition: Condition) -> float | None:
-        """Return the start of an unannounced outage, whose failed I/O becomes a problem only when a path returns."""
-        outage = self.impacts.get(node_impact.paths_id(self._node))
-        if condition.kind != IO_FAILED or outage is None or not outage.has_running_deadline:
-            return None
-        return outage.grown_at
+    def _new_impact(
+        self, condition: Condition, clock: float, *, was_overdue: bool, may_lack_standby: bool
+    ) -> OwnImpact:
+        """Return an impact that is first seen now. Its deadline can have begun earlier."""
+        first_seen = clock
+        if was_overdue:  # a restart of the agent must not begin its wait again
+            first_seen = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS
+        deadline_start = first_seen
+        # Failed I/O shows only when a path returns, so it keeps the deadline of the outage that has caused it.
+        # If another sender can step in, that would only race it.
+        if condition.kind == IO_FAILED and may_lack_standby:
+            outage = self.impacts.get(node_impact.paths_id(self._node))
+            if outage and outage.has_unannounced_users:
+                deadline_start = min(first_seen, outage.deadline_start or first_seen)
+        return OwnImpact(
+            condition=condition,
+            first_seen=first_seen,
+            last_seen=clock,
+            visible_to_cluster_since=clock,
+            deadline_start=deadline_start,
+        )
 
     def forget_unconfirmed_records(self) -> None:
         """Drop the cluster's record from each impact during which the store has not worked. It may be out of date."""
         for impact in self.impacts.values():
             if not impact.has_had_store:
-                impact.shared = Record()
+                impact.cluster_record = Record()
 
     def _joined(self, now: float, overdue: Collection[str], *, has_store: bool) -> list[Condition]:
         """Return the unmuted conditions that are almost due, joined into one for lost LUNs and one for failed I/O."""

@@ -68,22 +68,22 @@ async def add(
 
     def change(content: bytes | None) -> bytes | None:
         current = routes.decode(content)
-        second = _plan_addition(current, name, route, checked)
-        consent.check(second)
-        return content if second.no_change else routes.encode({**current, name: route})
+        current_plan = _plan_addition(current, name, route, checked)
+        consent.check(current_plan)
+        return content if current_plan.no_change else routes.encode({**current, name: route})
 
     async with noted(store, f"added notification target {name}"):
         await change_file(store, routes.FILE, change)
-    await _note_in_record(store, name, RouteState(), is_first=not known)
+    await _record_route_change(store, name, RouteState(), is_first=not known)
     return True
 
 
 def _plan_addition(known: Mapping[str, Route], name: str, route: Route, checked: Result) -> ChangePlan:
-    """Return the plan to add a route. Raises BadRequest, Busy."""
+    """Return the plan to add a route whose URL was `checked`. Raises BadRequest, Busy."""
     if _has_same_route(known, name, route) or _has_same_route(known, name, _secured(route, checked)):
         warnings = (checked.exposure,) if checked.exposure and _has_same_route(known, name, route) else ()
         return ChangePlan(no_change=f"notification target {name} exists already", warnings=warnings)
-    if checked.exposure and not checked.tls_options:
+    if checked.exposure and not checked.tls_options:  # its secret would travel without TLS, and no option helps
         raise BadRequest({"url": checked.exposure})
     _check_room(known, name, route)
     return ChangePlan(
@@ -105,7 +105,7 @@ def _has_same_route(known: Mapping[str, Route], name: str, route: Route) -> bool
 
 
 def _check_room(known: Mapping[str, Route], name: str, route: Route) -> None:
-    """Raise Busy if other routes prevent this one."""
+    """Raise Busy if a route cannot be added: its name is taken, Proxmox VE has one already, or there are too many."""
     if name in known:
         raise Busy(f"notification target {name!r} already exists with other values: remove it, or use another name")
     if twin := next((other for other in known if known[other].url == route.url == routes.PROXMOX), None):
@@ -154,11 +154,12 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
     async with noted(store, f"removed notification target {name}"):
         await removals.note(store, routes.mark(name, known[name]), "removed")
         await change_file(store, routes.FILE, change)
-    await _note_in_record(store, name, None)
+    await _record_route_change(store, name, None)
     return True
 
 
 def _plan_removal(known: Mapping[str, Route], name: str) -> ChangePlan:
+    """Return the plan to remove a route. Its question warns if no other is left."""
     question = f"Remove notification target {name}?"
     if len(known) == 1:
         question = f"Remove the last notification target, {name}? pathfleet then sends no alert, even for an outage."
@@ -169,8 +170,12 @@ def _plan_removal(known: Mapping[str, Route], name: str) -> ChangePlan:
     )
 
 
-async def _note_in_record(store: Store, name: str, state: RouteState | None, *, is_first: bool = False) -> None:
-    """Set or remove the state of a route. On Proxmox VE, only this shows agents that the private file has changed."""
+async def _record_route_change(store: Store, name: str, state: RouteState | None, *, is_first: bool = False) -> None:
+    """Give a new route its `state` in the record of alerts, or remove that for None, and update the deliveries.
+
+    On Proxmox VE, only this write shows agents that the private file of routes has changed. The waiting messages of a
+    removed route are listed as given up. `is_first`: the cluster had no route before.
+    """
 
     def change(known: Record) -> Record:
         states = {other: kept for other, kept in known.routes.items() if other != name}
@@ -196,7 +201,15 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
     route = await named(store, name)
     text = f"Node {store.node} sent this message to test the notification target {name}.\n"
     title = "Test message from pathfleet"
-    message = Message(message_id("test", name, str(now)), "test", "info", now, title, text, (name,))
+    message = Message(
+        id=message_id("test", name, str(now)),
+        event="test",
+        severity="info",
+        time=now,
+        title=title,
+        text=text,
+        to=(name,),
+    )
     try:
         targets = await deliver(route, message)
     except PathfleetError as error:

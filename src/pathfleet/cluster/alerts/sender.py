@@ -24,7 +24,7 @@ from pathfleet.cluster.alerts.courier import Attempt, Result, deliver_due, deliv
 from pathfleet.cluster.alerts.store_failure import StoreFailureAlert
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.alerts import deliveries, grouping, node_impact, outbox, record, routes, rows
+from pathfleet.core.alerts import deliveries, grouping, node_handover, outbox, record, routes, rows
 from pathfleet.core.alerts.aftermath import run_states
 from pathfleet.core.alerts.conditions import Condition, superseded_by
 from pathfleet.core.alerts.deadline import undelivered_outages, waiting_outages
@@ -82,6 +82,7 @@ class ClusterSender:
         wall_clock: Callable[[], float] = time.time,
         senders: Callable[[], list[str] | None] = lambda: None,
     ) -> None:
+        """Begin without routes and a record, which the first step reads from the store."""
         self._senders = senders
         self.routes: Mapping[str, Route] = {}
         self.record = Record()
@@ -107,7 +108,7 @@ class ClusterSender:
         #: The waiting messages that this node could not deliver, by route and id.
         self._failed_here: set[tuple[str, str]] = set()
         #: The failed tries of a later release that this node has followed with one of its own, by route and id.
-        self._followed_tries: dict[tuple[str, str], int] = {}
+        self._tries_followed_up: dict[tuple[str, str], int] = {}
         #: When each condition was first seen.
         self._began: dict[str, int] = {}
         #: The results of messages that servers have accepted, by route and id, until the store has them.
@@ -117,7 +118,7 @@ class ClusterSender:
         self.store_failure = store_failure
         self._trouble: str | None = None
         #: Without routes, the record that this node follows in memory once `reported` is asked for.
-        self._unsent: Record | None = None
+        self._record_without_routes: Record | None = None
 
     async def run(self) -> None:
         """Send alerts until cancelled."""
@@ -182,10 +183,13 @@ class ClusterSender:
         return self._overview(self.record, self.routes)
 
     def reported(self) -> Mapping[str, Alert]:
-        """Return by id the alerts that were announced and have not ended, or that would be if there were a route."""
-        self._unsent = self._unsent or Record()
-        known = self._unsent if self._has_no_routes_or_record() else self.record
-        announced = {name: alert for name, alert in known.alerts.items() if alert.message and not alert.muted}
+        """Return by id the alerts that were announced and have not ended, or that would be if there were a route.
+
+        For a cluster without routes, the first call starts a record that this node keeps only in memory.
+        """
+        self._record_without_routes = self._record_without_routes or Record()
+        known = self._record_without_routes if self._has_no_routes_or_record() else self.record
+        announced = {name: alert for name, alert in known.alerts.items() if alert.is_announced and not alert.muted}
         if not any(alert.part_of for alert in announced.values()):  # which saves the search for problems
             return announced
         return rows.visible(announced, self.conditions.current())
@@ -194,8 +198,8 @@ class ClusterSender:
         """Return whether the cluster needs no record. The cluster log of Proxmox VE needs one even without routes."""
         return not self.routes and self.record == Record() and not platform_of(self._store).has_notifications
 
-    def _overview(self, known: Record, chosen: Mapping[str, Route]) -> Overview:
-        """Return the overview of a record and of routes, with the alert about the store while that fails."""
+    def _overview(self, known: Record, current_routes: Mapping[str, Route]) -> Overview:
+        """Return the alerts and routes for the API, with the alert about the store while that fails."""
         unread = None if self._live.ready else "the agent has not read the cluster store yet"
         trouble = self._trouble or unread
         conditions = self.conditions.current()
@@ -206,32 +210,35 @@ class ClusterSender:
             known = failure.added_to(known) if failure.accepted else failure.with_results(known)
         problems = self._live.view.problems(self._wall_clock())
         rollout = next((problem.seen for problem in problems if problem.code == "rollout"), None)
-        is_added = any(route.url == routes.PROXMOX for route in chosen.values())
-        suggested = routes.PROXMOX if platform_of(self._store).has_notifications and not is_added else None
-        return replace(overview(conditions, known, chosen, trouble), rollout=rollout, suggested=suggested)
+        has_proxmox_route = any(route.url == routes.PROXMOX for route in current_routes.values())
+        suggested = routes.PROXMOX if platform_of(self._store).has_notifications and not has_proxmox_route else None
+        return replace(overview(conditions, known, current_routes, trouble), rollout=rollout, suggested=suggested)
 
     async def current(self) -> Overview:
         """Return the overview with the routes that the store has now. `step` can be 5 s behind."""
         if self._changes_read is None or not self._live.outage:
             try:
-                chosen = await self.read_routes()
-                return self._overview(await record_file.read(self._store), chosen)
+                current_routes = await self.read_routes()
+                return self._overview(await record_file.read(self._store), current_routes)
             except (StoreError, Malformed) as error:
                 return replace(self.overview(), trouble=f"{UNREAD}: {error}", unread=True)
         return self.overview()
 
     async def _catch_up(self) -> None:
-        """Read the routes and the record if a file has changed, and update what this node keeps only in memory."""
+        """Bring this node up to date before a decision: with the store's files, and with the end of a store failure.
+
+        Without routes, it also takes the record in its memory one step further, for `reported`.
+        """
         changes = self._live.file_changes
         if changes != self._changes_read:
             await self._read()
             self._changes_read = changes
         await self.store_failure.forget_if_done(self.record)
         self._unlisted += self.store_failure.take_deliveries()
-        if self._unsent is not None and self._has_no_routes_or_record():
-            self._unsent = follow(self._unsent, self._observe())
-        elif self._unsent is not None:
-            self._unsent = Record()
+        if self._record_without_routes is not None and self._has_no_routes_or_record():
+            self._record_without_routes = follow(self._record_without_routes, self._observe())
+        elif self._record_without_routes is not None:
+            self._record_without_routes = Record()
 
     async def _send_if_due(self) -> None:
         """Send an outage at once, and all else when it is this node's turn. Raises LockBusy, StoreError, Malformed."""
@@ -266,17 +273,20 @@ class ClusterSender:
         return self.routes in ({}, routes.DEFAULT) and routes.FILE in self._live.damaged
 
     def _is_own_turn(self) -> bool:
-        """Start the wait for the nodes before this one, and return whether it is over or unnecessary."""
+        """Return whether this node should send the due work, because the nodes before it have had their time.
+
+        The first call for some work starts that wait.
+        """
         now = self._clock()
         self._due_since = self._due_since or now
-        if any(alert.over and name in self._began for name, alert in self.record.alerts.items()):
+        if any(alert.absent_since and name in self._began for name, alert in self.record.alerts.items()):
             return True  # another node takes a current problem for over, and would soon send its end
         if self._unwritten:
             return True  # until the record has these results, another node would repeat their messages
         return now - self._due_since >= self._place() * TURN_SECONDS
 
     async def _retry_for_later_release(self, later: set[str]) -> None:
-        """Try an outage each time that the nodes with a later release could not deliver it to a route.
+        """During an upgrade, try a page from this node each time that the nodes with the later release have failed.
 
         Only a success is written to the record. Without that, each affected node would send its own copy.
         """
@@ -287,11 +297,11 @@ class ClusterSender:
             for route in filter(self.routes.__contains__, outage.to):
                 refusal = outbox.refusal_of(self.record, route, outage.id)
                 if refusal is None or refusal.reached or (route, outage.id) in self._unwritten:
-                    continue
-                if refusal.tries > self._followed_tries.get((route, outage.id), 0):
-                    self._followed_tries[route, outage.id] = refusal.tries
+                    continue  # they have not failed yet, or some receivers have it
+                if refusal.tries > self._tries_followed_up.get((route, outage.id), 0):
+                    self._tries_followed_up[route, outage.id] = refusal.tries
                     attempt = Attempt(route, self.routes[route], outage, is_early=True)
-                    await self._note(await deliver_once(attempt, self.deliver, self._wall_clock))
+                    await self._write_result(await deliver_once(attempt, self.deliver, self._wall_clock))
 
     def _has_untried_outage(self, known: Record) -> bool:
         """Return whether no route has accepted the message about an outage, and one has not even been tried."""
@@ -299,7 +309,10 @@ class ClusterSender:
         return any(outbox.refusal_of(known, route, outage.id) is None for outage in outages for route in outage.to)
 
     def _second_tries(self, known: Record) -> list[Attempt]:
-        """Return an attempt for each outage that another node has just failed to deliver. Its network may fail."""
+        """Return an early attempt for each page that another node has failed to deliver once.
+
+        The fault may be in the network of that node, and an outage cannot wait for the regular retry.
+        """
         self._failed_here = {failed for failed in self._failed_here if outbox.is_waiting(known, *failed)}
         attempts = []
         for outage in undelivered_outages(known, self.routes):
@@ -330,22 +343,22 @@ class ClusterSender:
         return routes.in_use(files.get(routes.FILE), has_default=platform_of(self._store).has_notifications)
 
     async def _read(self) -> None:
-        """Read the routes and the record. Raises StoreError, Malformed."""
+        """Read the routes and the record from the store into `routes` and `record`. Raises StoreError, Malformed."""
         try:
             self.routes = await self.read_routes()
         except Malformed:
             if not self.routes:  # else the last known ones report the damage
                 raise
-        kept = await self._store.read(record.FILE)
-        if kept and record.FORM.is_damaged(kept.content):  # the next message replaces it
-            copy = await keep_aside(self._store, record.FILE, kept.content)
+        file = await self._store.read(record.FILE)
+        if file and record.FORM.is_damaged(file.content):  # the next message replaces it
+            copy = await keep_aside(self._store, record.FILE, file.content)
             log.warning("damaged-file name=%s copy=%s", record.FILE, copy)
-        content = kept.content if kept else None
+        content = file.content if file else None
         was_later = self._is_record_later
         self._is_record_later = record.FORM.is_later(content)
         if not (was_later and self._is_record_later):  # else this node goes on with the record in its memory
             self.record = record_file.decode(content, grouping.pagers(self.routes))
-        self._revision = kept.revision if kept else None
+        self._revision = file.revision if file else None
 
     def _observe(self) -> Now:
         """Return the input of a decision. A condition whose start is unknown begins when this node first saw it."""
@@ -360,11 +373,11 @@ class ClusterSender:
     def _next_record(self) -> Record:
         """Return the record with what only this node has so far, and with all messages that are due now."""
         now = self._observe()
-        known = node_impact.handed_over(self.store_failure.added_to(self.record), self.sent_alone())
-        known = outbox.of_routes(known, self.routes)
+        known = node_handover.handed_over(self.store_failure.added_to(self.record), self.sent_alone())
+        known = outbox.without_removed_routes(known, self.routes)
         for result in self._unwritten.values():
             known = result.noted_in(known)
-        return follow(node_impact.adopted(known, now.conditions), now)
+        return follow(node_handover.adopted(known, now.conditions), now)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
         """Return the input of a decision about these conditions, from the current view of the cluster."""
@@ -404,7 +417,7 @@ class ClusterSender:
         return f"{info.api}/#/{name}" if info and info.api else None
 
     def _place(self) -> int:
-        """Return the number of nodes that send before this one."""
+        """Return how many nodes have their turn to send before this one, up to `_LAST_PLACE`."""
         online = sorted(column.node for column in self._sender_columns() if column.online)
         if self._store.node not in online:
             return min(len(online), _LAST_PLACE)
@@ -413,17 +426,20 @@ class ClusterSender:
         return min((online.index(self._store.node) - refusals) % len(online), _LAST_PLACE)
 
     async def _send(self) -> None:
-        """Write the messages that are due to the record, then deliver them. Raises StoreError, Malformed."""
-        await self._read()
+        """Write the due messages to the record, deliver them, and list the deliveries. Raises StoreError, Malformed.
+
+        They are written first, so that another node can continue if this one crashes.
+        """
+        await self._read()  # another node may have sent while this one waited
         before = self.record
         await self.store_failure.forget_if_done(self.record)
         await self.store_failure.learn_from_others(int(self._wall_clock()))
         await self._write(self._next_record())
-        self._unwritten.clear()
+        self._unwritten.clear()  # that record has these results
         await deliver_due(
-            partial(self._due, began=self._clock()),
+            partial(self._due_attempts, began=self._clock()),
             self.deliver,
-            self._note,
+            self._write_result,
             while_waiting=self._write_news,
             step_seconds=STEP_SECONDS,
             wall_clock=self._wall_clock,
@@ -433,7 +449,7 @@ class ClusterSender:
         if not self._is_record_later:
             await alert_deliveries.add(self._store, finished, before, self.record, int(self._wall_clock()))
 
-    def _due(self, began: float) -> Iterator[Attempt]:
+    def _due_attempts(self, began: float) -> Iterator[Attempt]:
         """Yield the attempts that can end before the lock expires, which this node has held since it `began`."""
         regular = due_attempts(self.record, self.routes, int(self._wall_clock()))
         for attempt in (*regular, *self._second_tries(self.record)):
@@ -457,8 +473,8 @@ class ClusterSender:
                 extras(self._store).add_to_log(line)
             self.record = following
 
-    async def _note(self, result: Result) -> None:
-        """Write the result of an attempt to the record. Raises StoreError."""
+    async def _write_result(self, result: Result) -> None:
+        """Write the result of an attempt to the record, and keep a finished delivery. Raises StoreError."""
         route = result.attempt.name
         message = result.attempt.message
         if result.delivery:
@@ -473,7 +489,7 @@ class ClusterSender:
             await self._write(result.noted_in(self.record))
         except Conflict:  # such as by a node that hands over its own alerts; another one would repeat the message
             await self._read()
-            await self._write(result.noted_in(outbox.of_routes(self.record, self.routes)))
+            await self._write(result.noted_in(outbox.without_removed_routes(self.record, self.routes)))
         self._unwritten.pop((route, message.id), None)
         if not result.delivery and not outbox.is_waiting(self.record, route, message.id):  # that was its last try
             last = deliveries.of_message(message, route, "partly" if result.reached else "waiting", message.time)

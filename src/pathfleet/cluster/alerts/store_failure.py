@@ -68,60 +68,61 @@ class StoreFailureAlert:
         self._since: int | None = None  # when this node first noticed the failure
         self._turn = -1  # the last one that it has handled; turn 0 only prepares the message
         self._deliveries: list[Delivery] = []
-        #: The report was prepared without the record, so its number of earlier outages may be out of date.
+        #: The alert was prepared without the record, so its number of earlier outages may be out of date.
         self._is_count_old = False
         #: The record must not take the message over while this node sends it.
         self._sending = asyncio.Lock()
         #: The alert, its message for the routes that have not accepted it, and the number of earlier outages.
-        self._report = migrated(self._file.content, time.time())
+        self._own_record = migrated(self._file.content, time.time())
 
     @property
     def accepted(self) -> tuple[str, ...]:
         """The routes that accepted the message about the current failure."""
-        waiting = {route for message in self._report.messages for route in message.to}
-        return tuple(route for alert in self._report.alerts.values() for route in alert.to if route not in waiting)
+        waiting = {route for message in self._own_record.messages for route in message.to}
+        return tuple(route for alert in self._own_record.alerts.values() for route in alert.to if route not in waiting)
 
     async def step(
-        self, why: str, now: Now, nodes: Sequence[str], known: Record, *, is_known_old: bool = False
+        self, why: str, now: Now, nodes: Sequence[str], cluster_record: Record, *, is_known_old: bool = False
     ) -> None:
         """Prepare the message if the failure lasts, and send it if it is the turn of this node.
 
-        `is_known_old`: the `known` record is from before the start of the agent.
+        `is_known_old`: `cluster_record` is from before the start of the agent.
         """
         async with self._sending:
             self._is_count_old = is_known_old
-            await self._step(why, now, nodes, known)
+            await self._step(why, now, nodes, cluster_record)
 
-    async def _step(self, why: str, now: Now, nodes: Sequence[str], known: Record) -> None:
+    async def _step(self, why: str, now: Now, nodes: Sequence[str], cluster_record: Record) -> None:
         """Act once in each turn: prepare the message, and deliver it if the turn is this node's."""
-        self._report, _ = on_this_clock(self._report, now)
+        self._own_record, _ = on_this_clock(self._own_record, now)
         self._since = min(self._since or now.time, now.time)  # the clock may have been set back
         turn = (now.time - self._since - OUTAGE_SECONDS) // TURN_SECONDS
         if turn < 0 or turn == self._turn or not now.routes:
             return
         self._turn = turn
         is_own_turn = turn > 0 and (turn - 1) % len(nodes) == nodes.index(self._node)
-        is_prepared = bool(self._report.alerts)
-        if is_prepared and not (is_own_turn and self._report.messages):
+        is_prepared = bool(self._own_record.alerts)
+        has_message_to_send = is_own_turn and self._own_record.messages
+        if is_prepared and not has_message_to_send:
             return
         others = await self._ask()
         if others.works:
             return  # only this node is cut off, and the cluster reports that
         if not is_prepared:
-            await self._keep(self._prepared(why, now, known))
+            await self._save(self._new_record(why, now, cluster_record))
         self._note_accepted(others.accepted, now.time)
         if is_own_turn:
             await deliver_due(partial(self._due, now), self._deliver, partial(self._note, turn_start=now.time))
 
     def _due(self, now: Now) -> list[Attempt]:
         """Return the attempts of this turn. Other nodes learn which routes have the message, but no receivers."""
-        return [replace(attempt, can_resume=False) for attempt in due_attempts(self._report, now.routes, now.time)]
+        return [replace(attempt, can_resume=False) for attempt in due_attempts(self._own_record, now.routes, now.time)]
 
     async def _note(self, result: Result, turn_start: int) -> None:
         """Keep a result. Its time is that of the turn, so that a refused message is due again in the next one."""
         if result.delivery:
             self._deliveries.append(result.delivery)
-        await self._keep(replace(result, time=turn_start).noted_in(self._report))
+        await self._save(replace(result, time=turn_start).noted_in(self._own_record))
 
     def take_deliveries(self) -> list[Delivery]:
         """Return the deliveries since the last call, for their list in the store."""
@@ -136,10 +137,11 @@ class StoreFailureAlert:
         problem = only_for_alert(_ID, "error", STORE_TITLE, remedy)
         return Condition(problem=problem, kind=_ID, effect=effect, since=self._since)
 
-    def _prepared(self, why: str, now: Now, known: Record) -> Record:
-        """Return the alert and its message. Its id is the same on all nodes, and in no other cluster.
+    def _new_record(self, why: str, now: Now, cluster_record: Record) -> Record:
+        """Return a record with only the alert about the store and its message.
 
-        It has no link, because the web UI needs the store to check a token.
+        The id of the message is the same on all nodes, so that a copy shows once, and is that of no other cluster or
+        failure. It has no link, because the web UI needs the store to check a token.
         """
         condition = self.condition(f"{why}. No other node responded with a working cluster store")
         action = f"run `pathfleet store check` on {self._node}"
@@ -148,66 +150,75 @@ class StoreFailureAlert:
         id_parts = sorted(f"{name} {route.added}" for name, route in now.routes.items())
         if self._is_count_old:  # with the id of an earlier failure, a mail program would hide the message
             id_parts.append(str(now.time // 3600))
-        name = message_id("begin", _ID, str(known.outages), *id_parts)
+        name = message_id("begin", _ID, str(cluster_record.outages), *id_parts)
         return Record(
-            {_ID: replace(announced.alerts[_ID], message=name)},
-            tuple(replace(message, id=name) for message in announced.messages),
-            outages=known.outages,
+            alerts={_ID: replace(announced.alerts[_ID], message=name)},
+            messages=tuple(replace(message, id=name) for message in announced.messages),
+            outages=cluster_record.outages,
         )
 
     def _note_accepted(self, accepted: Iterable[str], now: int) -> None:
         """Note what other nodes sent. They do not report when, so this uses the time of the message."""
-        for message in self._report.messages:
+        for message in self._own_record.messages:
             for route in {*accepted}.intersection(message.to):
-                self._report = outbox.accepted(self._report, route, message.id, min(message.time, now))
+                self._own_record = outbox.accepted(self._own_record, route, message.id, min(message.time, now))
 
-    async def _keep(self, report: Record) -> None:
-        self._report = report
+    async def _save(self, report: Record) -> None:
+        self._own_record = report
         await self._file.keep(report)
 
-    def added_to(self, known: Record) -> Record:
-        """Return the cluster's record with this alert and its waiting message, unless another node has added them."""
-        if not self._report.alerts or known.outages != self._report.outages:
-            return known
+    def added_to(self, cluster_record: Record) -> Record:
+        """Return the cluster's record with this alert and its waiting message, so that the cluster sends its end.
+
+        The node that adds them raises the count of `outages`. So another count shows that one has done it already.
+        """
+        if not self._own_record.alerts or cluster_record.outages != self._own_record.outages:
+            return cluster_record
         return replace(
-            self.with_results(known),
-            alerts={**known.alerts, **self._report.alerts},
-            messages=(*known.messages, *self._report.messages),
-            outages=known.outages + 1,
+            self.with_results(cluster_record),
+            alerts={**cluster_record.alerts, **self._own_record.alerts},
+            messages=(*cluster_record.messages, *self._own_record.messages),
+            outages=cluster_record.outages + 1,
         )
 
-    def with_results(self, known: Record) -> Record:
-        """Return the record with each route's result for this message, unless the record has a later success."""
-        for name, state in self._report.routes.items():
-            last = known.routes.get(name, RouteState()).accepted or 0
-            if state.accepted and state.accepted > last:
-                known = outbox.accepted(known, name, "", state.accepted)
-            elif state.failing and state.failing > last:
-                known = failing(known, name, state.error, state.failing)
-        return known
+    def with_results(self, cluster_record: Record) -> Record:
+        """Return the cluster's record with whether each route accepted or refused the message about the store.
 
-    async def forget_if_done(self, known: Record) -> None:
-        """Forget the failure after the store works again, unless the cluster's record still needs the alert."""
+        A later success in that record counts more.
+        """
+        for name, state in self._own_record.routes.items():
+            last = cluster_record.routes.get(name, RouteState()).accepted or 0
+            if state.accepted and state.accepted > last:
+                cluster_record = outbox.accepted(cluster_record, name, "", state.accepted)
+            elif state.failing and state.failing > last:
+                cluster_record = failing(cluster_record, name, state.error, state.failing)
+        return cluster_record
+
+    async def forget_if_done(self, cluster_record: Record) -> None:
+        """Forget the failure once the store works again, if the cluster's record has its alert or none was ever due.
+
+        Until then this node keeps the alert, so that `added_to` can hand it over.
+        """
         async with self._sending:
-            if self._is_count_old and self._report.alerts and _ID not in known.alerts:
+            if self._is_count_old and self._own_record.alerts and _ID not in cluster_record.alerts:
                 # with the current count, `added_to` adds the alert, which still needs its end
-                await self._keep(replace(self._report, outages=known.outages))
+                await self._save(replace(self._own_record, outages=cluster_record.outages))
             self._is_count_old = False
-            is_in_record = known.outages != self._report.outages
-            if self._report.alerts and (is_in_record or await self._was_never_due()):
-                await self._keep(Record())
-            if not self._report.alerts:
+            is_in_record = cluster_record.outages != self._own_record.outages
+            if self._own_record.alerts and (is_in_record or await self._was_never_due()):
+                await self._save(Record())
+            if not self._own_record.alerts:
                 self._since = None
                 self._turn = -1
 
     async def _was_never_due(self) -> bool:
         """Return whether the failure ended before the first turn, and no other node has sent its message."""
-        is_from_before_restart = any(alert.since != self._since for alert in self._report.alerts.values())
+        is_from_before_restart = any(alert.since != self._since for alert in self._own_record.alerts.values())
         if self._turn > 0 or is_from_before_restart or self.accepted:
             return False
         return not (await self._ask()).accepted
 
     async def learn_from_others(self, now: int) -> None:
         """Learn what other nodes sent, before the record takes the message over."""
-        if self._report.messages:
+        if self._own_record.messages:
             self._note_accepted((await self._ask()).accepted, now)

@@ -28,7 +28,10 @@ class Aftermath(Struct, frozen=True):
 
 
 def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offsets: Mapping[str, int]) -> Aftermath:
-    """Return the failed I/O that the nodes of an interruption report. `offsets`: those of their clocks."""
+    """Return on which nodes I/O failed during an interruption, and on which that is unknown, for its end message.
+
+    `offsets` has by node the seconds by which its clock is ahead.
+    """
     failed = {}
     unwatched = []
     for node in interruption.nodes:
@@ -39,13 +42,15 @@ def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offs
         start = interruption.start + offsets.get(node, 0)
         earliest = start - _EARLY_SECONDS
         suspects = _failures_since(column.published.failed_io, earliest, luns_of(interruption, node))
-        # a value that joins an older failure with later ones does not show which of its users the later ones have hit
+        # an entry that joins an older failure with later ones does not show which of its users the later ones have hit
         recent = (failure for failure in suspects if failure.times == 1 or failure.start >= earliest)
         certain = [failure for failure in recent if failure.users]
         if certain:
             failed[node] = replace(reduce(both, certain), cut=max(failure.cut for failure in certain))
-        elif suspects or not (_has_watched_since(column, start) and _has_paths(column, interruption.luns)):
+        elif suspects:  # I/O has failed, but perhaps not because of this outage
             unwatched.append(node)
+        elif not (_has_watched_since(column, start) and _has_paths(column, interruption.luns)):
+            unwatched.append(node)  # it reports no failure, but it could have missed one
     return Aftermath(failed, tuple(unwatched))
 
 
@@ -53,32 +58,41 @@ def run_states(guests: Collection[Guest], columns: Mapping[str, Column]) -> dict
     """Return whether each of some guests runs. A guest that has migrated since is listed with its new node."""
     reports = current_users(columns.values()).items()
     present = {(node, user.name) for node, report in reports for user in report.users if user.kind == GUEST}
-    by_name = {name: (node, name) for node, name in sorted(present)}
-    located = (guest if guest in present else by_name.get(guest[1], guest) for guest in guests)
-    return {(node, name): run_state(name, columns.get(node)) for node, name in located}
+    current_nodes = {name: node for node, name in sorted(present)}
+    states = {}
+    for former_node, name in guests:
+        node = former_node if (former_node, name) in present else current_nodes.get(name, former_node)
+        states[node, name] = run_state(name, columns.get(node))
+    return states
 
 
 def luns_of(interruption: Interruption, node: str) -> Collection[str] | None:
     """Return the LUNs that an interruption has concerned on a node, None if it can be any."""
     luns = {*interruption.luns, *interruption.other_luns}
-    if not luns or len(luns) >= LUNS_KEPT or node in interruption.silent:
+    may_be_cut = len(luns) >= LUNS_KEPT
+    if not luns or may_be_cut or node in interruption.silent:
         return None
     return luns
 
 
-def _failures_since(value: FailedIo | None, start: int, luns: Collection[str] | None) -> list[FailedIo]:
-    """Return a node's failures of I/O since a time, with only the users of some LUNs. They can overlap."""
-    if value is None:
+def _failures_since(report: FailedIo | None, start: int, luns: Collection[str] | None) -> list[FailedIo]:
+    """Return the failures of I/O that a node reports since a time, with only the users of `luns`, or all for None.
+
+    A report has a failure in several forms: in the total, in its series, and as the last or an unchecked one of these.
+    Each form can have other users and times, so all are returned, and they can overlap.
+    """
+    if report is None:
         return []
     forms = []
-    for series in (value, *value.failure_series):  # all failures as one, and then those of each reason and array
+    for series in (report, *report.failure_series):  # all failures as one, and then those of each reason and array
         forms += [series, series.last] if series.last else [series]
         if series.unchecked:
             forms += series.unchecked.failures
     failures = []
     for failure in forms:
-        users = tuple(user for user in failure.users if luns is None or not user.luns.isdisjoint(luns))
-        if failure.latest >= start and (users or failure.cut):
+        users = tuple(user for user in failure.users if luns is None or user.luns.intersection(luns))
+        has_unlisted_users = bool(failure.cut)
+        if failure.latest >= start and (users or has_unlisted_users):
             failures.append(replace(failure, users=users))
     return failures
 

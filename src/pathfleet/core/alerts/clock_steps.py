@@ -23,8 +23,8 @@ NOTED_SECONDS: Final = 60
 _OLD_SECONDS: Final = 3600
 
 _ALERT_TIMES: Final = (
-    *("since", "over", "muted", "spread", "marked"),
-    *("waits", "eased", "provisional", "outlasted"),
+    *("since", "absent_since", "muted", "revised_at", "marks_sent_at"),
+    *("unsent_since", "milder_since", "provisional", "outlasted"),
 )
 
 _T = TypeVar("_T", Alert, Interruption, Message, Refusal, RouteState)
@@ -60,7 +60,8 @@ def _corrected_alert(stored: Alert, now: Now) -> Alert:
         alert = replace(alert, interruption=_capped(alert.interruption, ("start", "end"), now))
     if alert == stored and not now.has_clock_stepped:
         return stored
-    if not (alert.message or alert.is_mistimed or alert.severity == "error"):
+    is_waiting_warning = not alert.is_announced and alert.severity != "error"
+    if is_waiting_warning and not alert.is_mistimed:
         alert = replace(alert, since=now.time)  # a step ahead must not cut the delay of a warning short
     return replace(alert, is_mistimed=True)
 
@@ -81,7 +82,7 @@ def _corrected_route(state: RouteState, now: Now) -> RouteState:
     """Return the state of a route without future times. A message that was refused in the future is due now."""
     refused = {}
     for message_id, refusal in state.refused.items():
-        is_tried_now = _is_ahead(refusal.last, now)
+        was_refused_in_future = _is_ahead(refusal.last, now)
         capped = _capped(refusal, ("since", "last"), now)
-        refused[message_id] = replace(capped, next_try=now.time) if is_tried_now else capped
+        refused[message_id] = replace(capped, next_try=now.time) if was_refused_in_future else capped
     return replace(_capped(state, ("accepted", "failing"), now), refused=refused)

@@ -135,6 +135,11 @@ class Condition(Struct, frozen=True, kw_only=True):
         return self.settled or bool(self.impact and self.impact.overdue)
 
 
+def overlap(names: Iterable[str], others: Iterable[str]) -> bool:
+    """Return whether two lists of nodes, LUNs or keys have one in common."""
+    return not set(names).isdisjoint(others)
+
+
 def only_for_alert(
     problem_id: str, severity: Severity, title: str, remedy: str, *, nodes: tuple[str, ...] = (), action: str = ""
 ) -> Problem:
@@ -167,8 +172,9 @@ def for_rules(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
 def superseded_by(
     former: str, conditions: Iterable[Condition], successor: Callable[[str], str | None], nodes: Collection[str] = ()
 ) -> str | None:
-    """Return the id of the condition that includes a former one, `former` if its end is unknown, or None if it ended.
+    """Return what has become of the condition with the id `former`, so that its alert ends only if it is over.
 
+    That is the id of the condition that includes it now, `former` if its end is unknown, or None if it has ended.
     `successor` returns the same for causes. `nodes` are those of the former one: a failure elsewhere does not count.
     """
     if mode_of(former) is Mode.UNSTEADY:
@@ -184,11 +190,14 @@ def superseded_by(
 
 def _may_be_on(condition: Condition, nodes: Collection[str]) -> bool:
     """Return whether a condition can concern one of some nodes. An empty list on either side stands for any node."""
-    return not nodes or not condition.nodes or not set(nodes).isdisjoint(condition.nodes)
+    return not nodes or not condition.nodes or overlap(nodes, condition.nodes)
 
 
 def _successor_of_finding(former: str, conditions: Iterable[Condition]) -> str | None:
-    """Return the id of the first other condition that reports the same fact about the same LUN or node."""
+    """Return the id of the condition in which a finding that has disappeared goes on, None if it is over.
+
+    That is the first one that reports the same fact about the same LUN or node. A warning continues no error.
+    """
     code, _, subject = former.partition(":")
     same_fact = {code, *partners([code])}
     for condition in conditions:
@@ -205,10 +214,14 @@ def _successor_of_finding(former: str, conditions: Iterable[Condition]) -> str |
 def _successor_of_flapping(
     former: str, conditions: Iterable[Condition], successor: Callable[[str], str | None]
 ) -> str | None:
-    """Return the id of the wider part that flaps, or else of the failure of the same part."""
+    """Return the id under which the fault of a part goes on that no longer counts as flapping, None if it is over.
+
+    That is a wider part that flaps, or else the lasting failure of the same part.
+    """
     wider = successor(former)
     # a wider part that flaps too rarely for an alert of its own would keep this one open for days
-    if wider == former or any(condition.id == wider for condition in conditions):
+    is_end_unknown = wider == former
+    if is_end_unknown or any(condition.id == wider for condition in conditions):
         return wider
     return successor(CauseId.parse(former).subject)  # a part that stays down is not repaired
 
@@ -216,7 +229,7 @@ def _successor_of_flapping(
 def is_harming(nodes: Collection[str], conditions: Iterable[Condition]) -> bool:
     """Return whether LUNs on one of these nodes have no path, or had none by its last report."""
     errors = (condition for condition in conditions if condition.severity == "error")
-    on_nodes = (error for error in errors if not set(nodes).isdisjoint(error.nodes))
+    on_nodes = (error for error in errors if overlap(nodes, error.nodes))
     return any(is_of_paths(error) or error.kind == LAST_REPORT_FAILED for error in on_nodes)
 
 
@@ -246,7 +259,10 @@ def expected_of(item: Item, examined: Examined) -> Expected:
 
 
 def _expected_of_lun(wwid: str, columns: Iterable[Column], examined: Examined) -> tuple[int, int, int]:
-    """Return how many nodes expect a LUN, how many have its map, and how many paths these expect in all."""
+    """Return how much of a LUN some nodes expect, so that the end of its alert can tell a repair from a retirement.
+
+    The counts are the nodes that expect it, the nodes that have its map, and the paths that these expect in all.
+    """
     configured = examined.expectations.get(wwid)
     nodes_expecting = nodes_with_map = paths = 0
     for column in columns:
@@ -254,17 +270,23 @@ def _expected_of_lun(wwid: str, columns: Iterable[Column], examined: Examined) -
             nodes_expecting += 1
             nodes_with_map += 1
             baseline = column.details[wwid].expected if wwid in column.details else 0
-            paths += max(column.maps[wwid].paths_total, baseline)
-        elif wwid in column.had or (configured and configured.is_declared_on(column.node)):
+            paths += max(column.maps[wwid].paths_total, baseline)  # the baseline also counts paths that have vanished
+            continue
+        has_lost_map = wwid in column.had
+        if has_lost_map or (configured and configured.is_declared_on(column.node)):
             nodes_expecting += 1
     return nodes_expecting, nodes_with_map, paths
 
 
 def _expected_connections(columns: Collection[Column]) -> Expected:
-    """Return one entry for an alert without LUNs: the numbers of nodes, working connections and all connections."""
+    """Return the numbers of nodes, of their working connections, and of all their connections.
+
+    An alert about a lost NVMe controller has no LUNs, so these show at its end whether the controller is back.
+    """
     reports = [column.published.fabric for column in columns if column.published.fabric]
     states = [state for report in reports for _, _, state in report.nexuses]
-    return ((len(reports), sum(state not in (DOWN, GONE) for state in states), len(states)),)
+    working = sum(state not in (DOWN, GONE) for state in states)
+    return ((len(reports), working, len(states)),)
 
 
 def harm_of(conditions: Iterable[Condition], examined: Examined) -> tuple[Harm, ...]:
@@ -273,14 +295,17 @@ def harm_of(conditions: Iterable[Condition], examined: Examined) -> tuple[Harm, 
 
 
 def problems_of(conditions: Iterable[Condition]) -> list[Problem]:
-    """Return the problems of `status` behind some conditions, reduced to the LUNs and severities of the conditions."""
-    shares: dict[tuple[str, Severity], tuple[Problem, set[str]]] = {}
+    """Return the problems of `status` behind some conditions, reduced to the LUNs and severities of the conditions.
+
+    The functions that describe harm take problems, but a message must describe only the share of its own alerts.
+    """
+    luns_by_source: dict[tuple[str, Severity], tuple[Problem, set[str]]] = {}
     for condition in conditions:
         for source in condition.sources:  # several conditions can each have one LUN of the same source
-            _, luns = shares.setdefault((source.id, condition.severity), (source, set()))
+            _, luns = luns_by_source.setdefault((source.id, condition.severity), (source, set()))
             luns.update(condition.luns)
     problems = []
-    for (_, severity), (source, luns) in shares.items():
+    for (_, severity), (source, luns) in luns_by_source.items():
         cells = tuple(replace(block, luns=tuple(luns.intersection(block.luns))) for block in source.cells)
         problems.append(replace(source, severity=severity, cells=cells))
     return problems

@@ -9,11 +9,10 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition, is_of_paths
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
-from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, is_dormant, state_of
-from pathfleet.core.alerts.text.wording import UNPAGED
+from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, is_part_of_inactive_alert, state_of
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED
 from pathfleet.core.fabric.model.ids import LOGIN, Mode, mode_of
-from pathfleet.core.report.examination import split
+from pathfleet.core.report.examination import split as split_marks
 
 #: How long an outage waits for its diagnosis. The rest of its minute is for detection, and for a sender that fails.
 DIAGNOSIS_SECONDS: Final = 20
@@ -32,7 +31,10 @@ class ImpactClock:
         self._first_seen: dict[str, float] = {}
 
     def timed(self, conditions: Sequence[Condition], ticks: float) -> tuple[Condition, ...]:
-        """Return the conditions, each outage with the marks that have waited too long. `ticks`: a monotonic time."""
+        """Note when each node, LUN and user lost its I/O, and return the conditions with `impact.overdue` set.
+
+        That has those which have waited too long for a diagnosis, and so must page now. `ticks` is a monotonic time.
+        """
         before = self._first_seen
         self._first_seen = {}
         timed = []
@@ -49,31 +51,39 @@ class ImpactClock:
 
 
 class Paged:
-    """The impact that the open errors among some alerts have announced."""
+    """The nodes, LUNs and users for which open errors have paged, so that an outage pages once under any cause."""
 
     def __init__(self, alerts: Mapping[str, Alert], now: int) -> None:
-        self._just_acknowledged = {name for name, alert in alerts.items() if _is_just_acknowledged(alert, now)}
-        self._by_node: dict[str, set[str]] = {}
-        self._errors = {name: alert for name, alert in alerts.items() if _is_open_error(alert, now)}
-        self._dormant = {name for name, alert in self._errors.items() if is_dormant(alert, alerts)}
-        self._marks = {name: frozenset(split(alert.impact)) for name, alert in self._errors.items()}
-        for name, alert in self._errors.items():
+        """Index the open errors once, because each condition of a decision is compared with those on its nodes."""
+        self._open_errors = {name: alert for name, alert in alerts.items() if _is_open_error(alert, now)}
+        self._errors_by_node: dict[str, set[str]] = {}
+        #: By error, the nodes, LUNs and users of its messages. Its `impact` stores their marks as one text.
+        self._announced_marks: dict[str, frozenset[str]] = {}
+        #: These errors are part of an alert that is muted or about to end, so they cover no other outage.
+        self._parts_of_inactive: set[str] = set()
+        for name, alert in self._open_errors.items():
+            self._announced_marks[name] = frozenset(split_marks(alert.impact))
+            if is_part_of_inactive_alert(alert, alerts):
+                self._parts_of_inactive.add(name)
             for node in alert.nodes:
-                self._by_node.setdefault(node, set()).add(name)
+                self._errors_by_node.setdefault(node, set()).add(name)
+        #: These are not overdue, because further reports of the acknowledged failure can still arrive.
+        self._just_acknowledged = {name for name, alert in alerts.items() if _is_just_acknowledged(alert, now)}
 
     def lacks(self, condition: Condition) -> frozenset[str]:
         """Return the marks of an outage that no open error has announced."""
         if condition.impact is None:
             return frozenset()
         # once it has paged, only further users are news, and not further nodes or LUNs
-        lacking = condition.impact.users if condition.id in self._errors else condition.impact.marks
-        for name in {name for node in condition.nodes for name in self._by_node.get(node, ())}:
-            alert = self._errors[name]
-            if name != condition.id and (name in self._dormant or _was_over_before(alert, condition)):
+        lacking = condition.impact.users if condition.id in self._open_errors else condition.impact.marks
+        on_its_nodes = {name for node in condition.nodes for name in self._errors_by_node.get(node, ())}
+        for name in on_its_nodes:
+            alert = self._open_errors[name]
+            if name != condition.id and (name in self._parts_of_inactive or _was_over_before(alert, condition)):
                 continue  # a new outage must not hide behind an alert that is muted or about to end
             if not alert.impact and _seems_to_cover(name, alert, condition):  # a large record has no `impact`
                 return frozenset()
-            lacking -= self._marks[name]
+            lacking -= self._announced_marks[name]
         return lacking
 
     def covers(self, condition: Condition) -> bool:
@@ -85,8 +95,8 @@ class Paged:
         if condition.impact is None or condition.muted or condition.severity != "error":
             return False
         if condition.id in self._just_acknowledged:
-            return False
-        return not condition.impact.overdue.isdisjoint(self.lacks(condition))
+            return False  # further reports of the acknowledged failure can still arrive
+        return bool(condition.impact.overdue & self.lacks(condition))
 
 
 def _is_just_acknowledged(alert: Alert, now: int) -> bool:
@@ -96,7 +106,7 @@ def _is_just_acknowledged(alert: Alert, now: int) -> bool:
 
 def _is_open_error(alert: Alert, now: int) -> bool:
     """Return whether an error has paged, is not muted, and its end is not due yet."""
-    if not alert.message or alert.message == UNPAGED or alert.severity != "error" or alert.muted:
+    if not alert.is_announced or alert.is_named_only_in_update or alert.severity != "error" or alert.muted:
         return False
     return state_of(alert) is State.OPEN or now < entered(alert) + OVER_SECONDS
 
@@ -107,21 +117,30 @@ def _was_over_before(alert: Alert, condition: Condition) -> bool:
 
 
 def _seems_to_cover(name: str, alert: Alert, condition: Condition) -> bool:
-    """Return whether an alert without an `impact` has the nodes, guests and LUNs of an outage."""
+    """Return whether an alert has probably paged for an outage already, by comparing their nodes, guests and LUNs.
+
+    This estimate is for an alert without an `impact`, which a record drops when it is too large.
+    """
     luns = alert.items[0].luns if alert.items else ()
     has_luns = len(luns) in (0, LUNS_KEPT) or set(luns).issuperset(condition.luns)  # the list may be dropped or cut
     has_places = has_luns and set(alert.nodes).issuperset(condition.nodes)
     has_guests = set(alert.marks).issuperset(condition.marks)
     if condition.kind == IO_FAILED:
-        return name == condition.id and has_places
+        return name == condition.id and has_places  # only its own alert announces failed I/O
     if name == condition.id:
-        return has_guests or alert.marked is None  # without announced marks, further guests cannot be recognized
+        return (
+            has_guests or alert.marks_sent_at is None
+        )  # without announced marks, further guests cannot be recognized
     return bool(luns) and is_of_paths(alert.items[0]) and has_places and has_guests
 
 
 def scheduled(conditions: Sequence[Condition], paged: Paged) -> list[Condition]:
-    """Return the conditions with the time for their message: now if they are overdue, or else `not_before`."""
-    settling_since: dict[str, int] = {}
+    """Return the conditions, each with when its message may go.
+
+    An overdue outage goes now, even with an uncertain cause. An old fault waits for a newer cause of the same outage.
+    All others get their earliest time.
+    """
+    settling_since: dict[str, int] = {}  # by user, when the unsettled cause of its outage appeared
     for condition in conditions:
         if condition.impact and condition.appeared and not condition.settled:
             settling_since |= dict.fromkeys(condition.impact.users, condition.appeared)
@@ -149,7 +168,11 @@ def _waits_for_newer_cause(condition: Condition, settling_since: Mapping[str, in
 
 
 def _not_before(condition: Condition, paged: Paged) -> int:
-    """Return the earliest time for a cause that can be what a repair has left, and 0 for other conditions."""
+    """Return the earliest time for the message about a cause, 0 for no limit.
+
+    Paths return one after the other, so what is left of a larger failure during its repair looks like a new, smaller
+    cause. This wait lets such a cause disappear without a message.
+    """
     if condition.appeared is None:
         return 0
     if condition.severity == "error":
@@ -161,13 +184,13 @@ def _not_before(condition: Condition, paged: Paged) -> int:
 
 
 def undelivered_outages(record: Record, routes: Collection[str]) -> list[Message]:
-    """Return the messages about outages that no route has accepted."""
+    """Return the waiting messages about outages of which no route has accepted any, so that no one is paged yet."""
     begins = [message for message in record.messages if message.event == "begin"]
-    waiting: dict[str, set[str]] = {}
+    waiting_routes_by_key: dict[str, set[str]] = {}
     for message in begins:
         for item in filter(_is_outage, message.alerts):
-            waiting.setdefault(item.key, set()).update(message.to)
-    undelivered_keys = {key for key, to in waiting.items() if to.issuperset(routes)}
+            waiting_routes_by_key.setdefault(item.key, set()).update(message.to)
+    undelivered_keys = {key for key, to in waiting_routes_by_key.items() if to.issuperset(routes)}
     return [message for message in begins if any(item.key in undelivered_keys for item in message.alerts)]
 
 
@@ -182,29 +205,35 @@ def _is_outage(item: Item) -> bool:
 
 
 def announced_impact(alert: Alert, condition: Condition) -> str:
-    """Return the `impact` of an alert after a message. Earlier users count only while it is an unmuted error."""
+    """Return the nodes, LUNs and users for which an alert has paged once this condition is sent, as its `impact`.
+
+    Those of earlier messages count only while it is an unmuted error.
+    """
     if condition.impact is None:
         return ""
-    earlier = split(alert.impact) if alert.severity == "error" and not alert.muted else []
+    earlier = split_marks(alert.impact) if alert.severity == "error" and not alert.muted else []
     return packed(condition.impact.marks.union(earlier))
 
 
-def with_places(alert: Alert, condition: Condition) -> Alert:
+def with_further_places(alert: Alert, condition: Condition) -> Alert:
     """Return an announced alert with the further nodes and LUNs of its outage. Only further users need a message."""
     if not (alert.impact and condition.impact):
         return alert
-    return replace(alert, impact=packed(condition.impact.places.union(split(alert.impact))))
+    return replace(alert, impact=packed(condition.impact.places.union(split_marks(alert.impact))))
 
 
-def relapsed(alert: Alert, condition: Condition, failed_io: Alert | None) -> Alert:
-    """Return the alert of an outage that is back. Its users are news again if a message has said that it was over.
+def after_relapse(alert: Alert, condition: Condition, failed_io: Alert | None) -> Alert:
+    """Return the alert of an outage that is back, so that it pages again if the admin takes it for over.
 
-    The message about `failed_io` does that, although the alert of the outage stays open for a minute.
+    The alert of an outage stays open for a minute. But the `failed_io` alert can say meanwhile that it is over.
+    The users of the outage then no longer count as announced.
     """
-    over_since = alert.over or alert.eased
-    if not (over_since and condition.impact and failed_io) or failed_io is alert:
+    over_since = alert.absent_since or alert.milder_since
+    if not over_since or condition.impact is None:
+        return alert  # it is no outage that is back
+    if failed_io is None or failed_io is alert:
         return alert
-    if (failed_io.marked or 0) < over_since or set(failed_io.nodes).isdisjoint(condition.nodes):
+    if (failed_io.marks_sent_at or 0) < over_since or set(failed_io.nodes).isdisjoint(condition.nodes):
         return alert  # no message about failed I/O on its nodes has followed its end
     return replace(alert, marks=(), impact=packed(condition.impact.places))
 

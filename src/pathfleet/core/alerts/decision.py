@@ -55,18 +55,19 @@ def _in_sending_order(beginnings: Sequence[Message], endings: Sequence[Message])
 
 
 def _with_failovers(before: Mapping[str, Alert], record: Record, now: Now) -> Record:
-    """Return the record with the failovers that ended since the alerts `before`, or with their due summary.
+    """Return the record with the short failovers that have just ended, or with the notice about all once it is due.
 
     A failover is a failure of a shared part that was too short for an alert, such as the restart of a controller.
+    `before` has the alerts of the previous step, which still include the row of such a part.
     """
     current = {condition.id for condition in now.conditions}
     failovers = list(record.failovers)
     for name, alert in before.items():
         is_shared_part = alert.kind in _SHARED_KINDS and mode_of(name) is Mode.DOWN
-        if not is_shared_part or alert.message:
+        if not is_shared_part or alert.is_announced:
             continue
         if name not in current and now.superseded_by(name) is None:  # the part is back
-            failovers.append(Failover(name, alert.down or alert.title, alert.since, now.time))
+            failovers.append(Failover(part=name, name=alert.down or alert.title, start=alert.since, end=now.time))
     # a flapping part has an alert of its own
     flapping = {cause.subject for cause in map(CauseId.parse, current) if cause.mode is Mode.UNSTEADY}
     failovers = [failover for failover in failovers if failover.part not in flapping][:_FAILOVERS_KEPT]

@@ -105,12 +105,12 @@ def of_message(
 ) -> Delivery:
     """Return the entry for a message to a route, with its long lists and texts cut. Only Proxmox VE has `targets`."""
     items = message.alerts[:_NAMES_KEPT]
-    failed = sorted({wwid for item in message.alerts if item.kind == "io-failed" for wwid in item.luns})
+    failed_luns = sorted({wwid for item in message.alerts if item.kind == "io-failed" for wwid in item.luns})
     causes = dict.fromkeys(item.cause for item in items if item.cause)
     nodes = dict.fromkeys(node for item in items for node in item.nodes)
     if outcome == "sent" and targets == ():
         outcome = "unconfirmed"  # Proxmox VE has taken it, but has named no target
-    delivery = Delivery(
+    return Delivery(
         time=now,
         due=message.time,
         route=route,
@@ -124,9 +124,9 @@ def of_message(
         more=len(message.alerts) - len(items),
         targets=(targets or ())[:_NAMES_KEPT],
         keys=tuple(item.key[:_KEY_LENGTH] for item in items),
+        error=error and cut(error, _TEXT_KEPT),
+        failed=tuple(failed_luns) if len(failed_luns) <= _FAILED_KEPT else (),
     )
-    failed_luns = tuple(failed) if len(failed) <= _FAILED_KEPT else ()
-    return replace(delivery, error=error and cut(error, _TEXT_KEPT), failed=failed_luns)
 
 
 def waiting(record: Record) -> Iterator[Delivery]:
@@ -156,14 +156,19 @@ def decode(content: bytes | None, record: Record | None, now: int) -> Deliveries
 def added(
     content: bytes | None, new: Iterable[Delivery], before: Record | None, after: Record, now: int
 ) -> bytes | None:
-    """Return the file with the deliveries that led from one record to another. Raises LaterRelease."""
+    """Return the content of the file with the `new` deliveries. Raises LaterRelease.
+
+    `before` and `after` are the record of alerts around these deliveries. They show whether the file has missed
+    others, for which it gets a gap. A file that is too large loses its oldest entries.
+    """
     stored = FORM.salvage(content)
     known = _with_gap_for_unlisted(stored, before, now)
-    if before and after.outages != before.outages:  # any node may have reported that the store failed
+    has_store_failed = before is not None and after.outages != before.outages
+    if has_store_failed:  # any node may have reported that, without adding to the list
         known = _with_gap(known, min(known.until, now), now)
     known = replace(known, entries=(*known.entries, *new), results=_results(after))
     if known == stored and abs(now - known.until) < _CONFIRM_SECONDS:
-        return content
+        return content  # there is no news, so this saves a write
     known = replace(known, until=now)
     while len(content := msgspec.json.encode(known)) > _SIZE_LIMIT and known.entries:
         known = _without_oldest(known)
@@ -171,7 +176,7 @@ def added(
 
 
 def with_corrected_times(content: bytes | None, correct: Callable[[int], int]) -> bytes | None:
-    """Return the file after a wrong clock was corrected. Raises Malformed."""
+    """Return the file with `correct` applied to each time, after a wrong clock was set right. Raises Malformed."""
     known = FORM.read(content)
     if known is None:
         return content
@@ -207,7 +212,10 @@ def _without_oldest(known: _File) -> _File:
 
 
 def _with_gap(known: _File, start: int, end: int) -> _File:
-    """Add a gap. Those that overlap become one, and so do the oldest of too many."""
+    """Return the file with a further time in which deliveries may be missing.
+
+    Gaps that overlap become one. So do the oldest, if the file would have too many.
+    """
     gaps = sorted((*known.gaps, (start, end)))
     surplus = len(gaps) - _GAPS_KEPT
     joined = gaps[:1]
@@ -222,9 +230,9 @@ def _with_gap(known: _File, start: int, end: int) -> _File:
 
 
 def with_aliases(deliveries: Sequence[Delivery], record: Record) -> tuple[Delivery, ...]:
-    """Return the deliveries, each with the other ids that its alerts had between their beginning and their end.
+    """Return the deliveries with their `aliases`, so that each id that an alert has had leads to all its messages.
 
-    When a better cause takes an alert over, its key stays and no message is sent.
+    When a better cause takes an alert over, its id changes. Its key stays, and so links these ids.
     """
     open_alerts = defaultdict[tuple[str, str], set[str]](set)  # their ids, by route and key
     alerts_by_delivery: list[list[set[str]]] = []
@@ -237,7 +245,7 @@ def with_aliases(deliveries: Sequence[Delivery], record: Record) -> tuple[Delive
             if delivery.event == "end":
                 del open_alerts[delivery.route, key]
         alerts_by_delivery.append(alerts)
-    for alert in record.alerts.values():
+    for alert in record.alerts.values():  # an open alert can have an id that no delivery has yet
         for item in alert.items:
             for route in alert.to:
                 open_alerts[route, item.key[:_KEY_LENGTH]].add(item.id)

@@ -17,33 +17,44 @@ from pathfleet.core.alerts.situation import Ending, Now, ending_of, item_of
 from pathfleet.core.alerts.state import CLOSING, NO_IMPACT, OVER_SECONDS, State, entered, in_state, state_of
 from pathfleet.core.alerts.text import outcome, wording
 from pathfleet.core.doctor.problems.outputs import IO_FAILED
-from pathfleet.core.report.examination import split
+from pathfleet.core.report.examination import split as split_marks
 
 
 def ended(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
-    """End the rows that have been over for a minute, and downgrade the errors that have been none for as long."""
+    """End the rows that have been over for a minute, and downgrade the errors that have been warnings for as long.
+
+    Return the remaining rows, and the messages about both changes.
+    """
     due = _due(rows, now)
     if not due:
         return rows, []
-    lowered = _downgraded_rows(rows, due, now)
-    closed = due - lowered.keys()
+    downgraded = _downgraded_rows(rows, due, now)
+    closed = due - downgraded.keys()
 
     pagers = grouping.pagers(now.routes)
     routes_by_row: dict[str, Collection[str]] = {name: rows[name].to for name in closed}
-    routes_by_row |= {name: pagers.intersection(rows[name].to) for name in lowered}  # for these, the error ends
-    eased = {name: rows[name] for name in lowered if not rows[name].part_of}
-    ends = [*_end_messages(routes_by_row, rows, eased, now)]
-    downgrades = [*_downgrade_messages(lowered, {name: rows[name] for name in closed}, now)]
+    routes_by_row |= {name: pagers.intersection(rows[name].to) for name in downgraded}  # for these, the error ends
+    now_warnings = {name: rows[name] for name in downgraded if not rows[name].part_of}
+    ends = [*_end_messages(routes_by_row, rows, now_warnings, now)]
+    downgrades = [*_downgrade_messages(downgraded, {name: rows[name] for name in closed}, now)]
+    return _remaining(rows, closed, downgraded, now), [message for message in (*ends, *downgrades) if message.to]
 
+
+def _remaining(rows: Rows, closed: set[str], downgraded: Rows, now: Now) -> Rows:
+    """Return the rows without the `closed` ones, and with the `downgraded` ones as open warnings.
+
+    A row stands alone again if it was part of a closed one, or if it is an error that was part of a downgraded one.
+    """
     after = {name: row for name, row in rows.items() if name not in closed}
-    for name, row in lowered.items():
+    for name, row in downgraded.items():
         guests = row.guests if row.kind == IO_FAILED else ()  # that warning is still about them
-        # `spread` gives the message about a further error an id of its own
-        after[name] = replace(in_state(row, State.OPEN, now.time), spread=now.time, interruption=None, guests=guests)
+        # `revised_at` gives the message about a further error an id of its own
+        warning = in_state(row, State.OPEN, now.time)
+        after[name] = replace(warning, revised_at=now.time, interruption=None, guests=guests)
     for name, row in after.items():
-        if row.part_of in closed or (row.part_of in lowered and row.severity == "error"):
-            after[name] = _released(name, row, now)
-    return after, [message for message in (*ends, *downgrades) if message.to]
+        if row.part_of in closed or (row.part_of in downgraded and row.severity == "error"):
+            after[name] = _standing_alone(name, row, now)
+    return after
 
 
 def _due(rows: Rows, now: Now) -> set[str]:
@@ -64,24 +75,27 @@ def _outage_marks(row: Alert) -> set[str]:
     """Return the marks of the nodes, LUNs and users for which a row has paged."""
     if row.severity != "error" and state_of(row) is not State.EASING:
         return set()
-    return set(split(row.impact)) - {NO_IMPACT}
+    return set(split_marks(row.impact)) - {NO_IMPACT}
 
 
 def _downgraded_rows(rows: Rows, due: set[str], now: Now) -> Rows:
-    """Return by name the errors that become warnings now, and the errors that they hide, all as warnings."""
+    """Return by name the rows that change from errors to warnings now, in their new form.
+
+    These are the `due` rows whose problem has become milder, and the errors that are hidden as parts of them.
+    """
     conditions = {condition.id: condition for condition in now.conditions}
     pagers = grouping.pagers(now.routes)
-    eased = {name: conditions[name] for name in due if state_of(rows[name]) is State.EASING}
-    lowered = {name: _as_warning(rows[name], condition, now) for name, condition in eased.items()}
+    now_warnings = {name: conditions[name] for name in due if state_of(rows[name]) is State.EASING}
+    downgraded = {name: _as_warning(rows[name], condition, now) for name, condition in now_warnings.items()}
     for name, row in rows.items():
         is_hidden = name not in conditions and state_of(row) is not State.ENDING
-        if is_hidden and row.part_of in eased and row.severity == "error":
-            severity = eased[row.part_of].severity
+        if is_hidden and row.part_of in now_warnings and row.severity == "error":
+            severity = now_warnings[row.part_of].severity
             item = replace(item_of(name, row, now), severity=severity)
-            lowered[name] = replace(row, severity=severity, items=(item,))
-    for name, row in lowered.items():  # a route that gets only errors gets an end, and nothing after that
-        lowered[name] = replace(row, to=tuple(route for route in row.to if route not in pagers))
-    return lowered
+            downgraded[name] = replace(row, severity=severity, items=(item,))
+    for name, row in downgraded.items():  # a route that gets only errors gets an end, and nothing after that
+        downgraded[name] = replace(row, to=tuple(route for route in row.to if route not in pagers))
+    return downgraded
 
 
 def _as_warning(row: Alert, condition: Condition, now: Now) -> Alert:
@@ -90,17 +104,22 @@ def _as_warning(row: Alert, condition: Condition, now: Now) -> Alert:
 
 
 def _end_messages(
-    routes_by_row: Mapping[str, Collection[str]], rows: Rows, eased: Rows, now: Now
+    routes_by_row: Mapping[str, Collection[str]], rows: Rows, now_warnings: Rows, now: Now
 ) -> Iterator[Message]:
-    """Yield the ends. Repairs have their own message, because only its subject may say "Resolved"."""
+    """Yield the messages that end some rows, each row for its routes in `routes_by_row`.
+
+    Repairs and other ends are separate messages, because only the subject of a repair may say "Resolved".
+    `now_warnings` has the errors that are downgraded in this step.
+    """
     for batch in grouping.batches(routes_by_row, rows, now.routes):
         repairs = {name: row for name, row in _without_parts(batch.rows).items() if _is_repaired(row, now)}
         with_repairs = repairs.keys() | _belonging_to(repairs, batch.rows)
-        for names in (with_repairs, batch.rows.keys() - with_repairs):
-            if names:
-                yield _end_message(
-                    {name: row for name, row in batch.rows.items() if name in names}, eased, batch.to, now
-                )
+        repaired = {name: row for name, row in batch.rows.items() if name in with_repairs}
+        others = {name: row for name, row in batch.rows.items() if name not in with_repairs}
+        if repaired:
+            yield _end_message(repaired, now_warnings, batch.to, now)
+        if others:
+            yield _end_message(others, now_warnings, batch.to, now)
 
 
 def _is_repaired(row: Alert, now: Now) -> bool:
@@ -108,19 +127,24 @@ def _is_repaired(row: Alert, now: Now) -> bool:
     return state_of(row) is State.ENDING and ending_of(row, now) is Ending.REPAIRED
 
 
-def _end_message(rows: Rows, eased: Rows, to: tuple[str, ...], now: Now) -> Message:
+def _end_message(rows: Rows, now_warnings: Rows, to: tuple[str, ...], now: Now) -> Message:
     """Return the end of some rows. It also names the causes of their outage that go on as warnings."""
-    lasting = [eased[name] for name in sorted(_belonging_to(rows, eased) - rows.keys())]
+    lasting = [now_warnings[name] for name in sorted(_belonging_to(rows, now_warnings) - rows.keys())]
     described = _without_parts(rows)
     message = wording.end(described, to, now, lasting, outcome.of([*rows.values(), *lasting], now))
     message = _with_keys(message, rows, now)
-    return _quiet(message, now) if all(map(_is_aged_failed_io, described.values())) else message
+    if all(map(_is_aged_failed_io, described.values())):  # only time has passed, which is no news for a person
+        return _only_for_programs(message, now)
+    return message
 
 
-def _downgrade_messages(lowered: Rows, ending: Rows, now: Now) -> Iterator[Message]:
-    """Yield the messages that turn errors into warnings. One is quiet if an end already has its news."""
-    routes_by_row = {name: row.to for name, row in lowered.items()}
-    for batch in grouping.batches(routes_by_row, lowered, now.routes):
+def _downgrade_messages(downgraded: Rows, ending: Rows, now: Now) -> Iterator[Message]:
+    """Yield the messages that turn errors into warnings, for the routes that get warnings.
+
+    People do not get one if the end of an `ending` row already has its news, or if failed I/O has only become old.
+    """
+    routes_by_row = {name: row.to for name, row in downgraded.items()}
+    for batch in grouping.batches(routes_by_row, downgraded, now.routes):
         described = {name: row for name, row in batch.rows.items() if not row.part_of}
         if not described:
             continue
@@ -128,7 +152,7 @@ def _downgrade_messages(lowered: Rows, ending: Rows, now: Now) -> Iterator[Messa
         ending_there = {name: row for name, row in ending.items() if set(row.to).issuperset(batch.to)}
         named_in_end = _belonging_to(ending_there, described)
         has_news = any(name not in named_in_end and not _is_aged_failed_io(row) for name, row in described.items())
-        yield message if has_news else _quiet(message, now)
+        yield message if has_news else _only_for_programs(message, now)
 
 
 def _is_aged_failed_io(row: Alert) -> bool:
@@ -136,7 +160,7 @@ def _is_aged_failed_io(row: Alert) -> bool:
     return row.kind == IO_FAILED and state_of(row) is State.EASING
 
 
-def _quiet(message: Message, now: Now) -> Message:
+def _only_for_programs(message: Message, now: Now) -> Message:
     """Return a message without news for people. Only routes that may keep the state of alerts get it."""
     to = tuple(route for route in message.to if not now.routes[route].is_only_for_people)
     return replace(message, to=to, is_quiet=True)
@@ -154,12 +178,15 @@ def _with_keys(message: Message, rows: Rows, now: Now) -> Message:
     return replace(message, alerts=(*message.alerts, *(item for item in items if item.key not in listed)))
 
 
-def _released(name: str, row: Alert, now: Now) -> Alert:
-    """Return a row that has outlasted the wider one. It is sent again, or the end would be the only news."""
+def _standing_alone(name: str, row: Alert, now: Now) -> Alert:
+    """Return a row that has outlasted the wider one that it was part of.
+
+    If it is still open, it is sent again. Otherwise the admin would take the end of the wider one for the end of all.
+    """
     row = replace(row, part_of=None)
     if state_of(row) is not State.OPEN:
         return row
     is_present = any(condition.id == name for condition in now.conditions)
-    # an error that is out of sight must not cover a later outage
+    # an error whose problem is not found now must not count as the page of a later outage
     impact = row.impact if is_present else NO_IMPACT
     return replace(row, outlasted=now.time, impact=impact)

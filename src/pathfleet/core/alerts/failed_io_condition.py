@@ -31,7 +31,10 @@ _LOST_PATHS: Final = "all paths were gone for longer than I/O was queued"
 
 
 def worst_incidents(problems: Iterable[Problem], examined: Examined) -> list[Problem]:
-    """Return the problems that the alert describes: the worst about failed I/O, and muted ones only if all are."""
+    """Return the problems about failed I/O that its one alert describes.
+
+    These are the ones with the worst severity. Muted ones count only if all are muted.
+    """
     incidents = [problem for problem in problems if problem.code == IO_FAILED]
     if incidents and not may_alert(examined.columns):
         incidents = [problem for problem in incidents if problem.severity == "error"]
@@ -68,12 +71,13 @@ def failed_io_condition(incidents: Sequence[Problem], examined: Examined) -> Con
     )
     if problem.severity == "warning":  # its failures are old, so it has no marks that could be news
         return replace(condition, check=evidence)
+    # each failure has a mark, so that a further one gets a message
     marks = marks_of(failures(examined) | off_clock_failures(examined))
     return replace(condition, check=f"{to_check(unaccepted(examined))} {problem.meaning}", marks=marks)
 
 
 def _diagnosis(incidents: Sequence[Incident], matches: Iterable[Match], examined: Examined) -> str:
-    """Return the line with the reason of the first incident, or an empty text if that is unknown."""
+    """Return the line "Cause: …" of the message, for the first incident. It is empty if the reason is unknown."""
     if not incidents or not incidents[0].reasons:
         return ""
     all_details = (match.failed_io for match in matches if match.failed_io)
@@ -83,7 +87,10 @@ def _diagnosis(incidents: Sequence[Incident], matches: Iterable[Match], examined
 
 
 def _reason(incident: Incident, examined: Examined, *, has_refused: bool) -> str:
-    """Return a clause such as `the array has no space left, for LUN bulk of array me5`."""
+    """Return why I/O has failed, such as `the array has no space left, for LUN bulk of array me5`.
+
+    The array is named only if it `has_refused` the I/O.
+    """
     meanings = (
         _LOST_PATHS if kind == LOST_PATHS else kind_of(Event(kind)).meaning for kind in sorted(incident.reasons)
     )

@@ -17,15 +17,18 @@ _REPEATED_SECONDS: Final = 300
 _PAUSE_SECONDS: Final = 60
 
 
-def waiting(condition: Condition, alert: Alert, now: int) -> Alert:
-    """Return an announced alert whose `waits` is the time since which it has further failures or guests."""
-    if condition.marks and alert.marked is None and set(alert.nodes).issuperset(condition.nodes):
-        # its message had no marks, so only a further node would show that there is news
-        return replace(alert, marks=condition.marks, marked=alert.since, waits=None)
+def with_unsent_news(condition: Condition, alert: Alert, now: int) -> Alert:
+    """Return an announced alert with `unsent_since` set if its condition has failures or guests that it has not sent.
+
+    That time makes the alert due again, and begins the delay of that message.
+    """
+    if condition.marks and alert.marks_sent_at is None and set(alert.nodes).issuperset(condition.nodes):
+        # its message had no marks to compare with, so all on the same nodes count as announced
+        return replace(alert, marks=condition.marks, marks_sent_at=alert.since, unsent_since=None)
     if set(alert.marks).issuperset(condition.marks):  # all have been announced
-        return replace(alert, waits=None)
-    waits = alert.waits or now
-    return replace(alert, waits=waits, since=waits if _counts_as_first(alert) else alert.since)
+        return replace(alert, unsent_since=None)
+    unsent_since = alert.unsent_since or now
+    return replace(alert, unsent_since=unsent_since, since=unsent_since if _counts_as_first(alert) else alert.since)
 
 
 def _counts_as_first(alert: Alert) -> bool:
@@ -38,18 +41,22 @@ def acknowledged(alert: Alert, now: int) -> Alert:
 
     The next failure needs its own delay, or it would be sent before all nodes have reported it, and then again.
     """
-    if alert.kind != IO_FAILED or alert.waits is None:
+    if alert.kind != IO_FAILED or alert.unsent_since is None:
         return alert
-    return replace(alert, waits=None, muted=now)
+    return replace(alert, unsent_since=None, muted=now)
 
 
 def due_at(condition: Condition, alert: Alert) -> int:
-    """Return when the next message about any condition is due: after its delay, and not too soon after the last."""
-    if alert.waits is None:  # it has no further failures or guests
+    """Return when the next message about a condition is due.
+
+    That is after its delay. Further failures or guests also wait for a pause after the last message, so that they do
+    not page one by one.
+    """
+    if alert.unsent_since is None:  # it has no further failures or guests
         return alert.since + condition.delay
     if _counts_as_first(alert):
-        return alert.waits + condition.delay
+        return alert.unsent_since + condition.delay
     is_on_same_nodes = bool(alert.to) and set(alert.nodes).issuperset(condition.nodes)
     is_repeated = alert.kind in STUCK_CODES or (alert.kind == IO_FAILED and is_on_same_nodes)
     pause = _REPEATED_SECONDS if is_repeated else _PAUSE_SECONDS
-    return max(alert.waits + condition.delay, (alert.marked or 0) + pause)
+    return max(alert.unsent_since + condition.delay, (alert.marks_sent_at or 0) + pause)

@@ -46,6 +46,7 @@ def while_rolling(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
 
 
 def _delayed_for_rollout(condition: Condition) -> Condition:
+    """Return a condition with a longer delay, because a rollout can cost paths until it is verified or undone."""
     has_users_without_io = condition.impact and condition.impact.users
     if has_users_without_io or condition.kind in ("duplicate-wwid", *STUCK_CODES):
         return condition  # these cannot wait for the rollout
@@ -59,19 +60,19 @@ def of_problems(
     more: Mapping[str, ForAlerts] | None = None,
     earlier: Mapping[str, Column] | None = None,
 ) -> tuple[Condition, ...]:
-    """Return the conditions of all errors and warnings among some problems.
+    """Turn the errors and warnings of `status` into conditions, each with its delay, its guests and its impact.
 
     `more` has by id what only alerts need of a problem. Without it, the rules run again.
     `earlier` has the reports of nodes from before their LUNs went missing.
     """
     if more is None:
         more = {id_of(rule, match): for_alerts(rule, match, examined) for rule, match in joined_matches(examined)}
-    counting = [_without_excuse(problem, more.get(problem.id)) for problem in problems]
-    incidents = worst_incidents(counting, examined)
+    as_if_lasting = [_as_if_lasting(problem, more.get(problem.id)) for problem in problems]
+    incidents = worst_incidents(as_if_lasting, examined)
     flapping_delay = _flapping_delay(examined.causes)
     conditions: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
-    for problem in sorted(counting, key=lambda problem: problem.mute is not None):
+    for problem in sorted(as_if_lasting, key=lambda problem: problem.mute is not None):
         if problem.severity == "info" or problem.advice:
             continue
         if problem.code in OF_STORE:
@@ -86,15 +87,16 @@ def of_problems(
         else:
             shares = _from_finding(problem, more.get(problem.id, ForAlerts(problem.detail)), examined)
         for condition in shares:
-            with_guests = with_victims(_with_unsafe_work(condition, examined), examined, earlier or {})
-            conditions.setdefault(condition.id, _postponed_if_routine(with_guests, examined))
+            described = with_victims(_with_unsafe_work(condition, examined), examined, earlier or {})
+            conditions.setdefault(condition.id, _postponed_if_routine(described, examined))
     is_rolling = any(problem.code == "rollout" for problem in problems)
     return while_rolling(conditions.values()) if is_rolling else tuple(conditions.values())
 
 
 def _from_cause(problem: Problem, cause: CauseEntry, flapping_delay: int, examined: Examined) -> Condition:
     """Return the one condition of a problem that has a cause in the SAN, with all LUNs of that cause."""
-    delay = flapping_delay if cause.losses else _delay_of_cause(examined, problem)
+    is_flapping = bool(cause.losses)
+    delay = flapping_delay if is_flapping else _delay_of_cause(examined, problem)
     return Condition(
         problem=problem,
         kind=cause.kind,
@@ -114,7 +116,10 @@ def _from_cause(problem: Problem, cause: CauseEntry, flapping_delay: int, examin
 
 
 def _from_finding(problem: Problem, more: ForAlerts, examined: Examined) -> list[Condition]:
-    """Return the conditions of a problem without a cause: one for each of its LUNs, unless they are too many."""
+    """Return the conditions of a problem without a cause: one for each of its LUNs, unless they are too many.
+
+    Each LUN has its own alert, so that a further LUN is news.
+    """
     if not problem.is_by_lun:
         return [_from_share(problem, problem, more, examined)]
     luns = problem.luns
@@ -130,9 +135,9 @@ def _from_finding(problem: Problem, more: ForAlerts, examined: Examined) -> list
 
 
 def _from_share(share: Problem, whole: Problem, more: ForAlerts, examined: Examined) -> Condition:
-    """Return the condition of some or all LUNs of a problem without a cause."""
+    """Return the condition for a `share` of a problem without a cause: for one of its LUNs, or for the `whole`."""
     luns = share.luns
-    if share.code == LAST_REPORT_FAILED:
+    if share.code == LAST_REPORT_FAILED:  # this problem is about a node, whose last report has the LUNs
         luns = tuple(sorted(lost_by_last_report(examined.columns[share.nodes[0]])))
     return Condition(
         problem=share,
@@ -150,7 +155,7 @@ def _only_lacks_paths(cause: CauseEntry) -> bool:
     return bool(cause.cells) and cause.state != "unsteady" and cause.kind not in (*OF_UNKNOWN, LOGIN)
 
 
-def _without_excuse(problem: Problem, more: ForAlerts | None) -> Problem:
+def _as_if_lasting(problem: Problem, more: ForAlerts | None) -> Problem:
     """Return a problem with the severity that it will have if it outlasts the routine work that explains it."""
     return replace(more.postponed, short_id=problem.short_id) if more and more.postponed else problem
 
@@ -180,7 +185,7 @@ def _flapping_delay(causes: Iterable[CauseEntry]) -> int:
 
 
 def _with_unsafe_work(condition: Condition, examined: Examined) -> Condition:
-    """Return an outage with the maintenance that must stop, because a window sends no alert of its own."""
+    """Return an outage whose remedy first says to stop unsafe maintenance, which has no alert of its own."""
     unsafe = dict(examined.planned.unsafe)
     if not unsafe or not is_harming(condition.nodes, [condition]):
         return condition
@@ -198,4 +203,6 @@ def delay_of(problem: Problem) -> int:
         return max(rule.delay or 0, DELAYS[problem.severity])
     if rule.delay is not None:
         return rule.delay
-    return max(DELAYS[problem.severity], 0 if problem.cause else _FINDING_SECONDS)
+    if problem.cause:
+        return DELAYS[problem.severity]
+    return max(DELAYS[problem.severity], _FINDING_SECONDS)  # unlike a cause, it has not waited to settle

@@ -28,7 +28,11 @@ class Batch(NamedTuple):
 
 
 def due(times: Mapping[str, int], rows: Mapping[str, Alert], now: int) -> set[str]:
-    """Return the rows whose time has come. They take along rows that are due soon, or that often begin together."""
+    """Return the rows to send now, by their due `times`.
+
+    As soon as one is due, it takes along those that are due soon, and those of its kind if that often begins on many
+    nodes. So they share one message.
+    """
     due_kinds = {rows[name].kind for name, time in times.items() if time <= now}
     if not due_kinds:
         return set()
@@ -39,7 +43,10 @@ def due(times: Mapping[str, int], rows: Mapping[str, Alert], now: int) -> set[st
 def batches(
     routes_by_row: Mapping[str, Collection[str]], rows: Mapping[str, Alert], routes: Iterable[str]
 ) -> Iterator[Batch]:
-    """Yield one message for each set of rows that some routes get, the largest first. No route gets two."""
+    """Group rows into messages, so that each route gets one message with all its rows. Yield the largest first.
+
+    Routes that get the same rows share that message.
+    """
     ordered = worst_first({name: rows[name] for name in routes_by_row})
     routes_by_content = defaultdict[tuple[str, ...], list[str]](list)
     for route in routes:

@@ -70,7 +70,7 @@ class LastMaps:
         self._before_loss: dict[str, Column] = {}
 
     def follow(self, columns: Mapping[str, Column]) -> Mapping[str, Column]:
-        """Note the current reports, and return by node the last one before the loss of a map."""
+        """Note the current reports, and return for each node that has lost a map its last report before that."""
         for node, previous in self._last_seen.items():
             column = columns.get(node)
             if column is previous:
@@ -78,17 +78,21 @@ class LastMaps:
             missing = set[str]()
             # the earlier users count only while they can still run, which a reboot ends
             if column and not column.doubt and column.published.boot == previous.published.boot:
-                missing = column.had.keys() - column.maps.keys()
+                missing = column.had.keys() - column.maps.keys()  # the LUNs that it once had, and that lack a map
             if not missing:
                 self._before_loss.pop(node, None)
-            elif not previous.doubt and not missing.isdisjoint(previous.maps):
+            elif not previous.doubt and any(wwid in previous.maps for wwid in missing):  # it has just lost one
                 self._before_loss[node] = previous
         self._last_seen = columns
         return self._before_loss
 
 
 def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column]) -> Impact | None:
-    """Return the impact of an error, None if it is no outage. `earlier` has the columns that `LastMaps` keeps."""
+    """Return the nodes, LUNs and users that an error leaves without I/O, None if it is no outage.
+
+    Their marks do not depend on the cause, so alerts can tell whether the same outage has paged already. `earlier` has
+    the reports that `LastMaps` keeps.
+    """
     problem = harmed.problem
     if problem.code == IO_FAILED:
         return _of_failed_io(examined)
@@ -100,14 +104,14 @@ def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column])
             add_luns(lost, node, luns)
     users = Victims(lost, examined).possible(earlier)
     nodes = frozenset(user.node for user in users)
-    names = set(nodes)  # a node stands for the users that it cannot name
-    names.update(f"{user.node} {user.name}" for user in users if user.kind != UNNAMED)
-    names.update(f"{disk.node} {user}" for disk in harmed.disks for user in disk.users)
-    if not names and not (places and problem.cause):
+    user_names = set(nodes)  # a node stands for the users that it cannot name
+    user_names.update(f"{user.node} {user.name}" for user in users if user.kind != UNNAMED)
+    user_names.update(f"{disk.node} {user}" for disk in harmed.disks for user in disk.users)
+    if not user_names and not (places and problem.cause):
         return None  # no user is affected, and no cause has cut off a LUN
     return Impact(
         places=frozenset(map(mark, places)),
-        users=frozenset(map(mark, names)),
+        users=frozenset(map(mark, user_names)),
         nodes=nodes,
         guests=frozenset(guest.name for guest in guests_among(users)),
         luns=frozenset[str]().union(*users.values()),
@@ -118,7 +122,10 @@ def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column])
 
 
 def _effect_on_cut_off(harmed: Harmed, examined: Examined) -> str:
-    """Return the word in the marks of LUNs that are cut off. A last report of a stall must match its page."""
+    """Return "no-path" or "stalled", the word in the marks of the LUNs that a problem cuts off.
+
+    The last report of a silent node can show a stall. It needs the marks of that stall, or it would page again.
+    """
     if harmed.problem.code != LAST_REPORT_FAILED:
         return "no-path"
     is_stall = all(luns.issubset(examined.columns[node].stalled) for node, luns in harmed.cut_off.luns.items())
@@ -133,26 +140,29 @@ def _guests_by_node(silent: Victims) -> dict[str, tuple[str, ...]]:
 
 
 def _of_failed_io(examined: Examined) -> Impact:
-    """Return the impact of failed I/O, with a mark for each user and reason that is not acknowledged."""
+    """Return the impact of failed I/O. Each unacknowledged user and reason has a mark, so that a new one pages."""
     recent = unaccepted(examined)
-    news = []
+    failures = []
     for node, failure in (off_clock_failures(examined) | recent).items():
-        news += [f"{IO_FAILED} {node} {steady_name(user)}" for user in failure.users]
-        if failure.cut:
-            news.append(f"{IO_FAILED} {node} {len(failure.users) + failure.cut} users")
+        failures += [f"{IO_FAILED} {node} {steady_name(user)}" for user in failure.users]
+        if failure.cut:  # its list of users was cut, so only their number shows a further one
+            failures.append(f"{IO_FAILED} {node} {len(failure.users) + failure.cut} users")
     for node, failure in recent.items():
         # a further reason needs another repair, so it is as urgent as a further user
-        news += [f"{event.kind} {node}" for event in failure.events if is_answer(event)]
-    return Impact(frozenset(), frozenset(map(mark, news)))
+        failures += [f"{event.kind} {node}" for event in failure.events if is_answer(event)]
+    return Impact(places=frozenset(), users=frozenset(map(mark, failures)))
 
 
-def awaits_use(harmed: Harmed, examined: Examined) -> bool:
-    """Return whether an outage may be an error only because a new agent has not found out that its LUNs are unused."""
+def may_turn_out_unused(harmed: Harmed, examined: Examined) -> bool:
+    """Return whether an outage should wait, because a new agent may yet find that its LUNs are unused.
+
+    Until then they count as in use, so the outage would page as an error although it is only a warning.
+    """
     infos = (column.published.info for column in examined.columns.values())
     has_new_agent = any(info and 0 <= examined.now - info.start < _STARTING_SECONDS for info in infos)
     if not has_new_agent or not harmed.cut_off.luns:
         return False
-    evidence = replace(examined.evidence_of_use, blocking=None)  # which would search for each cell
+    evidence = replace(examined.evidence_of_use, blocking=None)  # that would be a search for each LUN and node
     uses = (use_of(wwid, node, evidence) for node, wwids in harmed.cut_off.luns.items() for wwid in wwids)
     # a volume group alone does not show that a LUN is in use
     return not any(use.needs or any(user.kind != GROUP for user in use.users) for use in uses)

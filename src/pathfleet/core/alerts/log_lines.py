@@ -11,9 +11,12 @@ from pathfleet.core.wire.cluster_log import LogLine
 
 
 def log_lines(before: Mapping[str, Alert], after: Mapping[str, Alert]) -> list[LogLine]:
-    """Return a line for each alert that begins or changes its severity or title, the worst first, and each end."""
-    before = {name: alert for name, alert in before.items() if alert.message}
-    after = {name: alert for name, alert in after.items() if alert.message}
+    """Return the lines that a step of the record adds to the cluster log, by comparing its rows before and after.
+
+    An alert gets one when it begins or changes its severity or title, the worst first, and one when it ends.
+    """
+    before = {name: alert for name, alert in before.items() if alert.is_announced}
+    after = {name: alert for name, alert in after.items() if alert.is_announced}
     logged = {(key, alert.severity, alert.title) for name, alert in before.items() for key in _keys(name, alert)}
     lines = []
     for name, alert in worst_first(after).items():
@@ -32,6 +35,7 @@ def _keys(name: str, alert: Alert) -> list[str]:
 
 
 def _beginning(alert: Alert) -> LogLine:
+    """Return the line for an alert that begins or changes. An outage adds the guests that its title lacks."""
     text = f"alert: {alert.title}"
     guests = alert.interruption.guests if alert.severity == "error" and alert.interruption else ()
     if not all(guest in alert.title for guest in guests):

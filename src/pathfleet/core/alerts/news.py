@@ -8,16 +8,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import deadline, failed_io_timing, grouping, record
+from pathfleet.core.alerts import deadline, failed_io_timing, grouping, interruptions, record
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message
 from pathfleet.core.alerts.rows import Rows, superseding_ids, titled, visible
 from pathfleet.core.alerts.situation import LOCAL, Now, item_of
 from pathfleet.core.alerts.state import State, in_state, state_of
-from pathfleet.core.alerts.text import outcome, wording
+from pathfleet.core.alerts.text import wording
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED
 from pathfleet.core.fabric.model.ids import CauseId, Mode
-from pathfleet.core.report.examination import split
+from pathfleet.core.report.examination import split as split_marks
 
 #: Nodes find local problems one after the other. Further ones are announced at most this often.
 _SPREAD_SECONDS: Final = 60
@@ -28,29 +28,30 @@ _YOUNG_SECONDS: Final = 60
 
 
 def with_better_causes(rows: Rows, paged: deadline.Paged, now: Now) -> tuple[Rows, list[Message]]:
-    """Return the rows after better causes have taken over young outages, and the updates about that.
+    """Let the true cause of an outage continue the alert that has paged with a wrong one, so that it pages once.
 
-    A better cause pages again only if it has further users. Otherwise, routes that get only errors get no message.
+    Return the rows, and the updates that name the new causes. Routes that get only errors get no update.
+    A better cause that has further users pages again instead.
     """
     outdated = outdated_errors(rows, {condition.id: condition for condition in now.conditions}, now.time)
     if not outdated:
         return rows, []
     after = dict(rows)
-    readers = [route for route in now.routes if route not in grouping.pagers(now.routes)]
-    updated = {}
+    update_routes = [route for route in now.routes if route not in grouping.pagers(now.routes)]
+    routes_by_row = {}
     for name, condition in _sendable(now).items():
-        formers = explained_by(condition, outdated, is_covered=paged.covers(condition))
-        if rows[name].message or not formers:
+        replaced_ids = explained_by(condition, outdated, is_covered=paged.covers(condition))
+        if rows[name].is_announced or not replaced_ids:
             continue
-        after = _taken_over(after, name, formers, now)
+        after = _taken_over(after, name, replaced_ids, now)
         if _needs_page(condition, paged):
-            after[name] = replace(after[name], waits=now.time, marked=None)  # so `announced` sends it
+            after[name] = after[name].with_unsent_users(now.time)  # `announced` sends that page
             continue
-        row = _as_sent(after[name], condition, after, now)
-        # a second cause of the outage has no page of its own, and gets one if it outlasts the first
-        after[name] = replace(row, message=row.message or wording.UNPAGED, to=grouping.joined(row.to, readers))
-        updated[name] = readers
-    return after, [wording.update(batch.rows, batch.to, now) for batch in grouping.batches(updated, after, now.routes)]
+        row = _as_sent(after[name], condition, after, now).named_in_update()
+        after[name] = replace(row, to=grouping.joined(row.to, update_routes))
+        routes_by_row[name] = update_routes
+    batches = grouping.batches(routes_by_row, after, now.routes)
+    return after, [wording.update(batch.rows, batch.to, now) for batch in batches]
 
 
 def _sendable(now: Now) -> dict[str, Condition]:
@@ -58,15 +59,18 @@ def _sendable(now: Now) -> dict[str, Condition]:
     return {condition.id: condition for condition in now.conditions if condition.settled and not condition.muted}
 
 
-def _taken_over(rows: Rows, name: str, formers: list[str], now: Now) -> Rows:
-    """Return the rows after a better cause has taken the key of the first former one. The others become its parts."""
-    remaining = [former for former in formers if former in rows]
-    if not remaining:
+def _taken_over(rows: Rows, name: str, replaced_ids: list[str], now: Now) -> Rows:
+    """Return the rows after the better cause `name` has replaced some wrong causes of the same outage.
+
+    It continues the row of the first, and so keeps its key and its incident. The others become its parts.
+    """
+    remaining = [former for former in replaced_ids if former in rows]
+    if not remaining:  # another better cause has taken them over
         return rows
     first, *others = remaining
     after = dict(rows)
-    # `spread` gives its next message an id of its own
-    continued = replace(after.pop(first), kind=rows[name].kind, spread=now.time, part_of=None)
+    # `revised_at` gives its next message an id of its own
+    continued = replace(after.pop(first), kind=rows[name].kind, revised_at=now.time, part_of=None)
     after[name] = in_state(continued, State.OPEN, now.time)
     for other, row in after.items():
         if other in others or row.part_of == first:
@@ -77,12 +81,13 @@ def _taken_over(rows: Rows, name: str, formers: list[str], now: Now) -> Rows:
 def _needs_page(condition: Condition, paged: deadline.Paged) -> bool:
     """Return whether a better cause is overdue, or has users that no open error has announced."""
     users = condition.impact.users if condition.impact else frozenset()
-    return condition.is_overdue or not users.isdisjoint(paged.lacks(condition))
+    return condition.is_overdue or bool(users & paged.lacks(condition))
 
 
 def announced(rows: Rows, before_ends: Rows, now: Now) -> tuple[Rows, list[Message]]:
     """Announce the problems that have lasted long enough, or that are worse than their last message says.
 
+    Return the rows as sent, and the messages.
     No new alert gets a key of the rows `before_ends`, because an end that is sent after it would close its incident.
     """
     conditions = _sendable(now)
@@ -90,24 +95,29 @@ def announced(rows: Rows, before_ends: Rows, now: Now) -> tuple[Rows, list[Messa
     if not routes_by_row:
         return rows, []
     after = rows | {name: _as_sent(rows[name], conditions[name], before_ends, now) for name in routes_by_row}
+    # a message also names the earlier alerts that its wider problems now include
     newly_hidden = {name: wider for name, wider in superseding_ids(rows, now).items() if not rows[name].part_of}
     messages = []
     for batch in grouping.batches(routes_by_row, after, now.routes):
         included = [rows[name] for name, wider in newly_hidden.items() if wider in batch.rows]
         messages.append(wording.beginning(batch.rows, batch.to, now, included))
+    # by row, the first message that has it
     message_ids = {item.id: message.id for message in reversed(messages) for item in message.alerts}
     for name, routes in routes_by_row.items():
-        message_id = message_ids.get(name) or record.message_id("begin", name)  # no route may take it
+        message_id = message_ids.get(name) or record.message_id("begin", name)  # it may have no route
         after[name] = _after_message(after[name], message_id, routes)
     return after, messages
 
 
 def _after_message(row: Alert, message_id: str, routes: tuple[str, ...]) -> Alert:
-    """Return a row whose news is sent. It keeps its first page, which later messages answer."""
-    has_page = row.message not in (None, wording.UNPAGED)
+    """Return a row after a message has announced it to some routes, as an open alert that stands alone.
+
+    It keeps the id of its first message, so that later ones join the same mail thread.
+    """
+    is_first = row.message is None or row.is_named_only_in_update
     return replace(
         row,
-        message=row.message if has_page else message_id,
+        message=message_id if is_first else row.message,
         to=grouping.joined(row.to, routes),
         muted=None,
         outlasted=None,
@@ -121,9 +131,9 @@ def _routes_with_news(conditions: Mapping[str, Condition], rows: Rows, now: Now)
     paged = deadline.Paged(rows, now.time)
     for name, condition in conditions.items():
         row = rows[name]
-        if _is_outage_before_silence(condition, now) and not row.message and paged.covers(condition):
-            continue  # it pages if it outlasts the alert of that outage
-        has_news = _is_news(condition, row, now.time) or _has_first_route(condition, row, now)
+        if _repeats_last_report(condition, now) and not row.is_announced and paged.covers(condition):
+            continue  # that outage has paged; this pages only if it outlasts that alert
+        has_news = _is_news(condition, row, now.time) or _needs_first_delivery(condition, row, now)
         if has_news and not _is_announced_as_down(name, rows, now):
             due_times[name] = _due_at(condition, row, now.time)
     return {
@@ -131,15 +141,16 @@ def _routes_with_news(conditions: Mapping[str, Condition], rows: Rows, now: Now)
     }
 
 
-def _is_outage_before_silence(condition: Condition, now: Now) -> bool:
+def _repeats_last_report(condition: Condition, now: Now) -> bool:
     """Return whether a problem only repeats the outage in a node's last report. A failed multipathd is news."""
     return condition.kind == LAST_REPORT_FAILED and now.without_daemon.isdisjoint(condition.nodes)
 
 
-def _has_first_route(condition: Condition, row: Alert, now: Now) -> bool:
+def _needs_first_delivery(condition: Condition, row: Alert, now: Now) -> bool:
     """Return whether an open alert needs a message because a route is new, and no current route has got it."""
-    is_unsent = now.routes.keys().isdisjoint(row.to) and row.message != wording.UNPAGED and state_of(row) is State.OPEN
-    return is_unsent and bool(grouping.routes_for(condition, now.routes))
+    if row.is_named_only_in_update or state_of(row) is not State.OPEN:
+        return False
+    return now.routes.keys().isdisjoint(row.to) and bool(grouping.routes_for(condition, now.routes))
 
 
 def _is_news(condition: Condition, row: Alert, now: int) -> bool:
@@ -147,26 +158,26 @@ def _is_news(condition: Condition, row: Alert, now: int) -> bool:
     if state_of(row) in (State.WAITING, State.MUTED):
         return True
     is_worse = condition.severity == "error" and row.severity != "error"
-    has_further_users = bool(row.waits) or condition.is_overdue
+    has_further_users = bool(row.unsent_since) or condition.is_overdue
     has_outlasted_wider = bool(row.outlasted) and condition.severity == row.severity
     if is_worse or has_further_users or has_outlasted_wider:
         return True
-    return _has_spread(condition, row) and now - (row.spread or row.since) >= _SPREAD_SECONDS
+    return _has_spread(condition, row) and now - (row.revised_at or row.since) >= _SPREAD_SECONDS
 
 
 def _has_spread(condition: Condition, row: Alert) -> bool:
     """Return whether further nodes have found an announced error of their own. Each needs its own repair."""
     is_local_error = condition.severity == "error" and condition.kind in LOCAL
-    return bool(row.message) and is_local_error and not set(row.nodes).issuperset(condition.nodes)
+    return row.is_announced and is_local_error and not set(row.nodes).issuperset(condition.nodes)
 
 
 def _is_announced_as_down(name: str, rows: Rows, now: Now) -> bool:
-    """Return whether a flapping part is announced as down, which is then the last word about it."""
+    """Return whether a flapping part has an alert that calls it down. A message about flapping would contradict it."""
     cause = CauseId.parse(name)
     if cause.mode is not Mode.UNSTEADY:
         return False
     failure = now.superseded_by(cause.subject)
-    return failure != name and failure in rows and bool(rows[failure].message)
+    return failure != name and failure in rows and rows[failure].is_announced
 
 
 def _due_at(condition: Condition, row: Alert, now: int) -> int:
@@ -179,11 +190,12 @@ def _due_at(condition: Condition, row: Alert, now: int) -> int:
 
 
 def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
-    """Return a row as it is once its problem has been announced, so that only further changes are news."""
+    """Return a row that stores what its next message says of its problem, so that only later changes are news."""
     item = _next_item(row, condition, rows, now)
     other_lun = condition.other_lun or row.other_lun  # the end names it, although it may no longer be known
-    is_repeated = bool(row.message) and condition.is_overdue
+    is_repeated = row.is_announced and condition.is_overdue
     needs_new_message_id = is_repeated or _has_spread(condition, row)
+    # a better cause can then take it over for longer
     lacks_cause = condition.is_provisional or (condition.is_overdue and not condition.cause)
     return replace(
         titled(row, condition),
@@ -191,12 +203,12 @@ def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
         items=(item,),
         expected=now.expected(item),
         impact=deadline.announced_impact(row, condition),
-        interruption=outcome.interruption_of(condition, row, now),
-        spread=now.time if needs_new_message_id else row.spread,
+        interruption=interruptions.interruption_of(condition, row, now),
+        revised_at=now.time if needs_new_message_id else row.revised_at,
         other_lun=other_lun,
         marks=condition.marks,
-        marked=now.time if condition.marks else None,
-        waits=None,
+        marks_sent_at=now.time if condition.marks else None,
+        unsent_since=None,
         provisional=now.time if lacks_cause else None,
     )
 
@@ -217,14 +229,15 @@ def _next_item(row: Alert, condition: Condition, rows: Rows, now: Now) -> Item:
 
 
 def reminders(rows: Rows, reminded: Mapping[str, int], now: Now) -> dict[str, Message]:
-    """Return the message for each route that gets its open alerts again. `reminded`: when each last did."""
+    """Return by route the reminder of open alerts that is due now. `reminded` has when each route got its last."""
     messages = {}
     for name, route in now.routes.items():
         if not route.remind_hours:
             continue
         lasting = {key: row for key, row in visible(rows, now.conditions).items() if _needs_reminder(row, name)}
         first_start = min((row.since for row in lasting.values()), default=now.time)
-        if now.time - max(reminded.get(name, 0), first_start) >= route.remind_hours * 3600:
+        interval_start = max(reminded.get(name, 0), first_start)
+        if now.time - interval_start >= route.remind_hours * 3600:
             messages[name] = wording.reminder(grouping.worst_first(lasting), (name,), now)
     return messages
 
@@ -234,7 +247,7 @@ def _needs_reminder(row: Alert, route: str) -> bool:
 
 
 def outdated_errors(alerts: Mapping[str, Alert], present: Mapping[str, Condition], now: int) -> dict[str, Alert]:
-    """Return the provisional or young errors whose cause is no longer found."""
+    """Return the recent outages whose cause is no longer found. A better cause may take their alerts over."""
     return {name: alert for name, alert in alerts.items() if name not in present and _may_change(alert, now)}
 
 
@@ -248,20 +261,23 @@ def _may_change(alert: Alert, now: int) -> bool:
 
 
 def explained_by(condition: Condition, errors: Mapping[str, Alert], *, is_covered: bool) -> list[str]:
-    """Return the ids of the errors for which a condition is a better cause, because it has their whole outage.
+    """Return the ids of those `errors` for which a condition is a better cause, because it has their whole outage.
 
-    A smaller outage is what a repair has left. One that is not covered by open errors is a larger failure, and so
-    explains only errors whose cause had not settled.
+    `is_covered`: open errors have paged for all of the condition. If not, it is a larger failure, and replaces only
+    errors whose cause had not settled. A smaller outage replaces none, because it is what a repair has left.
     """
     if condition.impact is None or condition.cause is None:
         return []
     marks = condition.impact.marks
     candidates = (name for name, alert in errors.items() if alert.provisional or is_covered)
-    return [name for name in candidates if marks.issuperset(split(errors[name].impact))]
+    return [name for name in candidates if marks.issuperset(split_marks(errors[name].impact))]
 
 
 def unused_key(item: Item, alerts: Mapping[str, Alert]) -> str:
-    """Return the key for a new alert: its usual one, unless a better cause has taken that over."""
+    """Return a key for a new alert that no other has, so that it gets an incident of its own.
+
+    Its usual key is in use if a better cause has taken over an earlier alert with the same id.
+    """
     used = {other.key for alert in alerts.values() for other in alert.items if other.id != item.id}
     key = item.key
     while key in used:

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import is_of_paths
+from pathfleet.core.alerts.conditions import is_of_paths, overlap
 from pathfleet.core.alerts.record import FAILING_TRIES, Item, Message, Record, Refusal, RouteState, still_waiting
 from pathfleet.core.alerts.state import CLOSING, State, state_of
 from pathfleet.core.alerts.text.length import shortened_to
@@ -48,14 +48,18 @@ def _for_retry(message: Message, refusal: Refusal, waiting: Sequence[Message], r
     if _is_outage_over(message, record):
         message = _marked_as_late(message, waiting[waiting.index(message) + 1 :], record)
     # the route has accepted another message, and has refused this one several times since
-    is_only_one_refused = refusal.passed > 0 and refusal.tries - refusal.passed >= FAILING_TRIES
+    tries_since = refusal.tries - refusal.tries_when_overtaken
+    is_only_one_refused = refusal.tries_when_overtaken > 0 and tries_since >= FAILING_TRIES
     if refusal.is_too_long or is_only_one_refused:
         message = _brief(message)
     return replace(message, reached=refusal.reached)
 
 
 def _is_outage_over(message: Message, record: Record) -> bool:
-    """Return whether a message announces only outages, and their nodes no longer have one, under any cause."""
+    """Return whether a waiting page has become untrue: it has only outages, and its nodes no longer have any error.
+
+    Failed I/O does not count, because it is about the past.
+    """
     errors = [item for item in message.alerts if item.severity == "error"]
     if message.event != "begin" or not errors or not all(map(is_of_paths, errors)):
         return False
@@ -66,9 +70,10 @@ def _is_outage_over(message: Message, record: Record) -> bool:
 
 
 def _marked_as_late(message: Message, later: Sequence[Message], record: Record) -> Message:
-    """Return a page with a note that its outage is over. It keeps its alerts, because no one may have been paged.
+    """Return a page with a note that its outage is over, because it could not be delivered in time.
 
-    It is called outdated only if their ends wait behind it, because an outage that returns sooner gets no other page.
+    It keeps its alerts, because no one may have been paged. It is called outdated only if their ends are among the
+    `later` messages, because an outage that returns before its end is due gets no other page.
     """
     keys = {item.key for item in message.alerts if item.severity == "error"}
     later_items = ((other.event, item) for other in later for item in other.alerts)
@@ -76,16 +81,16 @@ def _marked_as_late(message: Message, later: Sequence[Message], record: Record) 
     # a route for people gets no downgrade if the end of another cause has that news
     ended |= {item.key for row in record.alerts.values() if row.severity != "error" for item in row.items}
     not_ended_yet = {item.key for row in record.alerts.values() if row.severity == "error" for item in row.items}
-    if keys <= ended and keys.isdisjoint(not_ended_yet):
+    if keys <= ended and keys.isdisjoint(not_ended_yet):  # all its errors have ended
         return _outdated(message)
-    if keys <= ended | not_ended_yet:
+    if keys <= ended | not_ended_yet:  # the end of some is not due yet
         notice = "This message is late. The outage seems to be over, but only a further message confirms that."
         return replace(message, text=f"{notice}\n{message.text}")
     return message
 
 
 def _brief(message: Message) -> Message:
-    """Return a message with a text that any server takes."""
+    """Return a message with a very short text, for a route that seems to refuse it because of its length."""
     text = shortened_to(message.text, lambda text: len(text) <= _BRIEF, message.outline)
     if message.outline is None:
         return replace(message, text=text)
@@ -95,18 +100,23 @@ def _brief(message: Message) -> Message:
 
 
 def _renumbered(places: Mapping[str, int], whole_text: str, short_text: str) -> dict[str, int]:
-    """Return by key the number of each alert's paragraph in a shortened text, if that still has it."""
+    """Return by key where the paragraph of each alert is in a shortened text. One that was dropped has no entry."""
     whole = dict(enumerate(whole_text.split("\n\n")))
     kept = short_text.split("\n\n")
     return {key: kept.index(whole[number]) for key, number in places.items() if whole.get(number) in kept}
 
 
 def _next_to_try(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:
-    """Return the first of a route's messages whose pause is over, or an earlier one that must arrive before it."""
+    """Return which of its `waiting` messages a route gets now, None if all are in the pause after a refusal.
+
+    That is the first one without a pause, unless an earlier one must arrive before it.
+    """
     for place, message in enumerate(waiting):
         refusal = refusals.get(message.id)
-        if refusal and 0 < refusal.next_try - now <= _LAST_RETRY_SECONDS + STALE:
-            continue  # it pauses; a longer pause would have been written by a clock that is ahead
+        # a longer pause would have been written by a clock that is ahead
+        is_pausing = refusal is not None and 0 < refusal.next_try - now <= _LAST_RETRY_SECONDS + STALE
+        if is_pausing:
+            continue
         due_since = min(refusal.next_try if refusal else message.time, now)
         # related earlier messages get one more try, so that a route that works again gets them in order
         not_tried_since = (earlier for earlier in waiting[:place] if refusals[earlier.id].last < due_since)
@@ -116,7 +126,7 @@ def _next_to_try(waiting: Sequence[Message], refusals: Mapping[str, Refusal], no
 
 def _must_precede(earlier: Message, later: Message) -> bool:
     """Return whether two messages mislead in the wrong order, as the end of a port's flapping after its failure."""
-    return _share_an_alert(earlier, later) or not _subjects(earlier).isdisjoint(_subjects(later))
+    return _share_an_alert(earlier, later) or overlap(_subjects(earlier), _subjects(later))
 
 
 def _subjects(message: Message) -> set[str]:
@@ -140,13 +150,13 @@ def tries(record: Record, now: int) -> int:
 
 
 def accepted(record: Record, route: str, message: str, now: int) -> Record:
-    """Return the record after a route accepted a message. The first such success makes its refused ones due now."""
+    """Return the record after a route accepted the message with this id, so that it no longer counts as failing."""
     before = record.routes.get(route, RouteState())
     messages = _without(_after_overtaking(record.messages, route, message), route, {message})
-    refusals = {
-        name: refusal if refusal.passed else replace(refusal, next_try=now, passed=refusal.tries)
-        for name, refusal in still_waiting(before.refused, messages, route).items()
-    }
+    refusals = still_waiting(before.refused, messages, route)
+    for name, refusal in refusals.items():
+        if not refusal.tries_when_overtaken:  # the route works again, so each refused message gets one early try
+            refusals[name] = replace(refusal, next_try=now, tries_when_overtaken=refusal.tries)
     state = RouteState(accepted=now, error=before.error if refusals else None, lost=before.lost, refused=refusals)
     return replace(record, messages=messages, routes={**record.routes, route: state})
 
@@ -154,14 +164,14 @@ def accepted(record: Record, route: str, message: str, now: int) -> Record:
 def refused(
     record: Record, route: str, error: str, now: int, message: str | None = None, *, reached: Iterable[str] = ()
 ) -> Record:
-    """Return the record after a route refused a message, by default its first. After a day, it loses the message."""
+    """Return the record after a route refused a message, by default its first, with the time of the next try.
+
+    The pause doubles with each refusal. After a day, the route loses the message. `reached` has the receivers that got
+    it despite the error.
+    """
     before = record.routes.get(route, RouteState())
     tried = next((other for other in record.messages if route in other.to and message in (None, other.id)), None)
-    refusal = Refusal(since=now, last=now)
-    if tried and tried.id in before.refused:
-        refusal = before.refused[tried.id]
-    elif before.failing and not before.refused:  # a route that was failing has been failing for this message too
-        refusal = Refusal(since=before.failing, last=now, tries=before.tries)
+    refusal = _refusal_so_far(before, tried, now)
     longest_pause = _PAGE_RETRY_SECONDS if tried and _is_open_page(tried, record) else _LAST_RETRY_SECONDS
     next_try = now + min(_FIRST_RETRY_SECONDS * 2 ** min(refusal.tries, 16), longest_pause)
 
@@ -179,8 +189,20 @@ def refused(
     return replace(record, messages=messages, routes={**record.routes, route: state})
 
 
+def _refusal_so_far(state: RouteState, tried: Message | None, now: int) -> Refusal:
+    """Return the earlier refusals of a message by a route, from which its next pause is counted."""
+    if tried and tried.id in state.refused:
+        return state.refused[tried.id]
+    if state.failing and not state.refused:  # a route that was failing has been failing for this message too
+        return Refusal(since=state.failing, last=now, tries=state.tries)
+    return Refusal(since=now, last=now)
+
+
 def _with_length_noted(refusal: Refusal, message: Message, error: str) -> Refusal:
-    """Return a refusal that asks for a brief form at once, the first time that the error can mean "too long"."""
+    """Return a refusal that asks for an immediate try with a brief text, if the error can mean "too long".
+
+    That happens only once for a message, and only if its text can become shorter.
+    """
     seems_too_long = _TOO_LONG.search(error) or (refusal.tries > 1 and _INVALID.search(error))
     if seems_too_long and not refusal.is_too_long and len(message.text) > _BRIEF:
         return replace(refusal, is_too_long=True, next_try=refusal.last)
@@ -199,12 +221,15 @@ def _is_open_page(message: Message, record: Record) -> bool:
 def _share_an_alert(earlier: Message, later: Message) -> bool:
     """Return whether two messages have an alert in common. For one without alerts, its thread decides."""
     if earlier.alerts and later.alerts:
-        return not {item.key for item in earlier.alerts}.isdisjoint(item.key for item in later.alerts)
+        return overlap((item.key for item in earlier.alerts), (item.key for item in later.alerts))
     return later.about is not None and later.about in (earlier.id, earlier.about)
 
 
 def _after_overtaking(messages: Sequence[Message], route: str, taken: str) -> Iterator[Message]:
-    """Yield the messages after a route took one. It gets earlier ones in a form that does not contradict that one."""
+    """Yield the waiting messages after a route has accepted the one with the id `taken`, ahead of earlier ones.
+
+    An earlier message about the same alerts would now contradict it, so this route gets only what is left of that.
+    """
     place = next((place for place, message in enumerate(messages) if message.id == taken and route in message.to), 0)
     for earlier in messages[:place]:
         later = messages[place]
@@ -228,13 +253,16 @@ def _remainder_after(message: Message, later: Message) -> Iterator[Message]:
 
 
 def _partly_superseded(message: Message, left: tuple[Item, ...]) -> Message:
-    """Return a message that now begins, continues or ends only the alerts that are `left`."""
+    """Return a late message with a subject and alerts for only those that no newer message has replaced.
+
+    These are the ones that are `left`. Its text stays whole, after a note about the others.
+    """
     first = left[0]
     subject = f"{first.title}, and {len(left) - 1} more" if len(left) > 1 else first.title
     ending = "Resolved" if message.is_resolved else "Closed"
     state = {"end": ending, "reminder": "Still open"}.get(message.event, first.severity)
     title = f"{state}: {subject}"
-    gone = "; ".join(item.title for item in message.alerts if item not in left)
+    replaced = "; ".join(item.title for item in message.alerts if item not in left)
     outline = message.outline
     if outline:  # the first paragraph now also names other alerts
         outline = replace(outline, places={key: place for key, place in outline.places.items() if place})
@@ -242,7 +270,7 @@ def _partly_superseded(message: Message, left: tuple[Item, ...]) -> Message:
         message,
         title=_cluster_tag(message) + title,
         topic=subject if message.event == "begin" or message.is_resolved else title,
-        text=f"This message is late. A newer one has replaced what it says about: {gone}.\n{message.text}",
+        text=f"This message is late. A newer one has replaced what it says about: {replaced}.\n{message.text}",
         outline=outline,
         severity=first.severity,
         key=first.key,
@@ -251,6 +279,7 @@ def _partly_superseded(message: Message, left: tuple[Item, ...]) -> Message:
 
 
 def _outdated(message: Message) -> Message:
+    """Return a message whose subject and first line say that a newer one has replaced it."""
     topic = f"Outdated: {message.topic}"
     text = f"This message is late. A newer one has replaced it.\n{message.text}"
     return replace(message, title=_cluster_tag(message) + topic, topic=topic, text=text)
@@ -260,22 +289,22 @@ def _cluster_tag(message: Message) -> str:
     return f"[{message.cluster}] " if message.cluster else ""
 
 
-def of_routes(record: Record, routes: Mapping[str, object]) -> Record:
+def without_removed_routes(record: Record, routes: Mapping[str, object]) -> Record:
     """Return the record without the messages and states of routes that were removed."""
-    gone = {route for message in record.messages for route in message.to} | record.routes.keys()
-    gone -= routes.keys()
-    if not gone:
+    removed = {route for message in record.messages for route in message.to} | record.routes.keys()
+    removed -= routes.keys()
+    if not removed:
         return record
     messages = record.messages
-    for route in gone:
+    for route in removed:
         messages = _without(messages, route, {message.id for message in messages})
     alerts = dict(record.alerts)
     for name, alert in record.alerts.items():
         # a new route with the same name must not count as informed
-        unreached = {route for route in gone if alert.message and is_waiting(record, route, alert.message)}
+        unreached = {route for route in removed if alert.message and is_waiting(record, route, alert.message)}
         if unreached:
             alerts[name] = replace(alert, to=tuple(route for route in alert.to if route not in unreached))
-    states = {name: state for name, state in record.routes.items() if name not in gone}
+    states = {name: state for name, state in record.routes.items() if name not in removed}
     return replace(record, alerts=alerts, messages=messages, routes=states)
 
 

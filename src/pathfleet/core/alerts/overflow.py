@@ -16,15 +16,17 @@ _SHOWN: Final = 20
 
 
 def fitted(conditions: Sequence[Condition], known: Collection[str]) -> tuple[Condition, ...]:
-    """Return the conditions. Those for which the record has no room become one for each kind and severity.
+    """Return the conditions, limited to the number of alerts that the record can hold.
 
-    The `known` alerts keep their room. Of the others, outages get it first, then other errors.
+    The `known` alerts keep their room. Of the others, outages get it first, then other errors. The rest become one
+    condition for each kind and severity.
     """
     sendable = (condition for condition in conditions if condition.settled and not condition.muted)
     new = [condition for condition in sendable if condition.id not in known]
     new.sort(key=lambda condition: (condition.impact is None, condition.severity != "error"))
     outages = sum(condition.impact is not None for condition in new)
-    room = max(0, _ROOM - len(known), min(outages, _ROOM + _RESERVE - len(known)))
+    room_for_outages = min(outages, _ROOM + _RESERVE - len(known))
+    room = max(0, _ROOM - len(known), room_for_outages)
     groups = defaultdict[str, list[Condition]](list)
     for condition in new[room:]:
         groups[f"too-many:{condition.kind}:{condition.severity}"].append(condition)

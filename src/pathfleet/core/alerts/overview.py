@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.conditions import Condition, overlap
 from pathfleet.core.alerts.document import AlertDelivery, AlertEntry, AlertState, Overview, RouteEntry
 from pathfleet.core.alerts.overflow import fitted
 from pathfleet.core.alerts.record import Alert, Record, RouteState
@@ -35,7 +35,7 @@ def entries(record: Record, routes: Mapping[str, Route]) -> tuple[RouteEntry, ..
 
 
 def without_problem(name: str, record: Record, problems: Collection[Problem]) -> str | None:
-    """Return a sentence for an admin who has typed the id of an alert that no problem has. None if no alert has it."""
+    """Return why a typed id names an alert but no problem, and what to do. None if no alert has it."""
     alert_id = next((known for known in record.alerts if stands_for(name, known)), None)
     if alert_id is None:
         return None
@@ -50,7 +50,7 @@ def without_problem(name: str, record: Record, problems: Collection[Problem]) ->
     silent = [problem for problem in problems if problem.silent and problem.nodes[0] in alert.nodes]
     if silent:
         return f'the problem "{alert.title}" may still exist, but {silent[0].title}; first repair {silent[0].short_id}'
-    on_its_nodes = (problem for problem in problems if not set(problem.nodes).isdisjoint(alert.nodes))
+    on_its_nodes = (problem for problem in problems if overlap(problem.nodes, alert.nodes))
     to_repair = [problem.short_id for problem in on_its_nodes if problem.severity != "info"]
     advice = f"; first repair {listed(to_repair)} of `pathfleet status`" if to_repair else ""
     return f"{gone}, which stays until the nodes confirm the end{advice}"
@@ -61,17 +61,27 @@ def _alert_entries(
 ) -> Iterator[AlertEntry]:
     """Yield an entry for each current problem, and then for each announced alert whose problem is gone."""
     absent = dict(record.alerts)
-    for condition in fitted([*conditions], record.alerts) if record.alerts else conditions:
+    if record.alerts:  # problems for which the record has no room are listed as their combined alert
+        conditions = fitted([*conditions], record.alerts)
+    for condition in conditions:
         state: AlertState = "muted" if condition.muted else "waiting"
-        entry = AlertEntry(condition.id, state, condition.severity, condition.title, nodes=condition.nodes)
-        entry = replace(entry, effect=condition.effect, remedy=condition.remedy, since=condition.since)
+        entry = AlertEntry(
+            id=condition.id,
+            state=state,
+            severity=condition.severity,
+            title=condition.title,
+            effect=condition.effect,
+            remedy=condition.remedy,
+            since=condition.since,
+            nodes=condition.nodes,
+        )
         if alert := absent.pop(condition.id, None):
             entry = replace(entry, since=alert.since, to=alert.to)
-            if alert.message and not condition.muted:
+            if alert.is_announced and not condition.muted:
                 entry = replace(entry, state="reported", delivery=_delivery(alert, record, routes))
         yield entry
     for name, alert in absent.items():
-        if alert.message and not alert.part_of:
+        if alert.is_announced and not alert.part_of:
             yield AlertEntry(
                 name, "ending", alert.severity, alert.title, since=alert.since, nodes=alert.nodes, to=alert.to
             )
@@ -85,7 +95,7 @@ def _delivery(alert: Alert, record: Record, routes: Mapping[str, Route]) -> Aler
     keys = {item.key for item in alert.items}
     for message in record.messages:
         is_its_message = message.id == alert.message or any(item.key in keys for item in message.alerts)
-        if is_its_message and not addressed.isdisjoint(message.to):
+        if is_its_message and overlap(addressed, message.to):
             return "unconfirmed"
     if any(record.routes.get(name, RouteState()).lost for name in addressed):
         return "unconfirmed"  # the record does not say which message was lost
@@ -95,6 +105,7 @@ def _delivery(alert: Alert, record: Record, routes: Mapping[str, Route]) -> Aler
 
 
 def _route_entry(name: str, route: Route, record: Record) -> RouteEntry:
+    """Return a route as the API shows it: without its secrets, and with its last results."""
     state = record.routes.get(name, RouteState())
     return RouteEntry(
         name=name,

@@ -27,7 +27,7 @@ class Permit(Struct, frozen=True):
 
 
 class Permits:
-    """The limits of a holder. Nodes that lose only unused LUNs have their own, so that they delay no outage."""
+    """The limits of a holder. Nodes that lose only unused LUNs have their own, to delay no outage."""
 
     def __init__(self) -> None:
         self._in_use = _Bucket()
@@ -49,10 +49,10 @@ class _Bucket:
         self._last_arrival = 0.0
 
     def request(self, node: str, clock: float) -> Permit:
-        """Use a token for a node if there is one. The permit names the nodes that are still waiting."""
+        """Return whether a node may send, which uses up a token. A permit names the nodes that still wait."""
         self._tokens = min(BURST, self._tokens + (clock - self._counted_at) / INTERVAL_SECONDS)
         self._counted_at = clock
-        if not self._waits(node, clock):
+        if not self._is_waiting(node, clock):  # it asks for the first time
             if clock - self._last_arrival >= _APART_SECONDS:  # a further failure passes the nodes that wait
                 self._tokens = max(self._tokens, 1)
             self._last_arrival = clock
@@ -61,12 +61,12 @@ class _Bucket:
             return Permit(granted=False)
         self._tokens -= 1
         self._refused_at.pop(node, None)
-        waiting = [name for name in self._refused_at if self._waits(name, clock)]
+        waiting = [name for name in self._refused_at if self._is_waiting(name, clock)]
         if waiting:
             return Permit(note=f"Also affected, without a message so far: {listed(in_order(waiting), _NODES_NAMED)}.")
         if self._tokens < 1:
             return Permit(note=f"Many nodes are affected. One more reports every {INTERVAL_SECONDS // 60} minutes.")
         return Permit()
 
-    def _waits(self, node: str, clock: float) -> bool:
+    def _is_waiting(self, node: str, clock: float) -> bool:
         return node in self._refused_at and clock - self._refused_at[node] <= _WAITING_SECONDS

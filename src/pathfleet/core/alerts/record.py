@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Final, Literal
 
 import msgspec
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.text.length import Outline
@@ -66,7 +66,8 @@ class Interruption(Struct, frozen=True, omit_defaults=True):
     is_background: bool = False  # its cause shares the outage with a more urgent one
     #: The nodes without a report that it probably included, each with its first few last known guests.
     silent: dict[str, tuple[str, ...]] = {}
-    awaits_queue: bool = False  # it is not known yet whether the nodes hold that I/O
+    #: It is not known yet whether the nodes hold that I/O.
+    is_queue_unknown: bool = field(default=False, name="awaits_queue")
     #: The further LUNs of its cause. With `LUNS_KEPT` in both lists together, it can have more.
     other_luns: tuple[str, ...] = ()
     is_intermittent: bool = False  # I/O ran again in between
@@ -77,7 +78,7 @@ class Interruption(Struct, frozen=True, omit_defaults=True):
 class Alert(Struct, frozen=True, omit_defaults=True):
     """A row of the record: a problem, and how it was announced. Times are epoch seconds.
 
-    `state.py` makes one state of `message`, `over`, `eased` and `muted`.
+    `state.py` makes one state of `message`, `absent_since`, `milder_since` and `muted`.
     """
 
     title: str
@@ -87,14 +88,17 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     nodes: tuple[str, ...] = ()
     message: str | None = None  # the id of the message that announced it
     to: tuple[str, ...] = ()  # the routes of its messages
-    over: Time | None = None  # when its problem was first absent
+    absent_since: Time | None = field(default=None, name="over")  # since when its problem is no longer found
     items: tuple[Item, ...] = ()  # how it was announced
     muted: Time | None = None  # when it was muted after its announcement
-    spread: Time | None = None  # when further nodes were last announced; a new value gives a message a new id
+    #: When it last changed in a way that needs a new message id, such as by further nodes or a better cause.
+    revised_at: Time | None = field(default=None, name="spread")
     marks: tuple[str, ...] = ()  # its failures or guests that were announced
-    marked: Time | None = None  # when the `marks` were last announced
-    waits: Time | None = None  # since when further failures or guests wait for a message
-    eased: Time | None = None  # since when an error is milder, although its problem goes on
+    marks_sent_at: Time | None = field(default=None, name="marked")  # when the `marks` were last announced
+    #: Since when further failures or guests wait for a message.
+    unsent_since: Time | None = field(default=None, name="waits")
+    #: Since when an error is milder, although its problem goes on.
+    milder_since: Time | None = field(default=None, name="eased")
     expected: Expected = ()  # what its nodes expected of its LUNs when it was announced
     #: The part that its title calls down. Always set, even if empty, or a reader would migrate the row.
     down: str | None = None
@@ -111,6 +115,24 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     #: It is from before an upgrade, and no problem has had its id since. So its problem may go on under another id.
     is_inherited: bool = False
     guests: tuple[Guest, ...] = ()  # those that have been without I/O, until a message has their outcome
+
+    @property
+    def is_announced(self) -> bool:
+        """Whether a message has named it."""
+        return bool(self.message)
+
+    @property
+    def is_named_only_in_update(self) -> bool:
+        """Whether it has had no message of its own, because it is a further cause of an announced outage."""
+        return self.message == _NO_OWN_MESSAGE
+
+    def named_in_update(self) -> Alert:
+        """Return it as announced by an update. It keeps a message of its own, if it has one."""
+        return replace(self, message=self.message or _NO_OWN_MESSAGE)
+
+    def with_unsent_users(self, now: int) -> Alert:
+        """Return it with further users that need a page, which no pause after an earlier message may delay."""
+        return replace(self, unsent_since=now, marks_sent_at=None)
 
 
 class Failover(Struct, frozen=True):
@@ -149,8 +171,9 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
 
 
 class Refusal(Struct, frozen=True, omit_defaults=True, rename="kebab"):
-    """A message was refused `tries` times, `since` until `last`. `passed`: the tries before the route took another.
+    """A message was refused `tries` times, `since` until `last`.
 
+    `tries_when_overtaken`: its tries before the route first accepted another message, 0 until then.
     `is_too_long`: the reason that the server gave can mean that. `reached`: marks of the receivers that have it.
     """
 
@@ -158,7 +181,7 @@ class Refusal(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     last: Time
     tries: Count = 0
     next_try: Time = 0
-    passed: Count = 0
+    tries_when_overtaken: Count = field(default=0, name="passed")
     is_too_long: bool = False
     reached: tuple[str, ...] = ()
 
@@ -196,7 +219,7 @@ class Record(Struct, frozen=True, omit_defaults=True):
 
 
 def failing_routes(record: Record) -> tuple[tuple[str, str], ...]:
-    """Return the routes that have lost a message or keep refusing one, each with the reason."""
+    """Return the routes that have lost a message or keep refusing one, each with the reason for an admin."""
     failing = []
     for name, state in sorted(record.routes.items()):
         reasons = []
@@ -228,22 +251,35 @@ def decode(content: bytes | None) -> Record:
 
 def encode(record: Record) -> bytes:
     """Return the content of the file. A record that is too large loses details first, and its oldest messages last."""
-    if len(msgspec.json.encode(record)) > _SIZE_LIMIT:  # the lists of nodes, LUNs and users go first
-        alerts = {
-            name: replace(alert, items=_bare(alert.items), expected=(), impact="", interruption=None, guests=())
-            for name, alert in record.alerts.items()
-        }
-        messages = tuple(replace(message, alerts=_bare(message.alerts[:_ITEMS_KEPT])) for message in record.messages)
-        record = replace(record, alerts=alerts, messages=messages)
+    if len(msgspec.json.encode(record)) > _SIZE_LIMIT:
+        record = _without_long_lists(record)
     if len(msgspec.json.encode(record.alerts)) > _SIZE_LIMIT * 0.8:
-        # then what only repeats its alert, so that 1,000 silent nodes fit
-        repeating = (name for name, alert in record.alerts.items() if len(alert.items) == 1)
-        alerts = record.alerts | {name: replace(record.alerts[name], items=()) for name in repeating}
-        alerts |= {name: replace(alert, down="") for name, alert in alerts.items() if alert.message}
-        record = replace(record, alerts=alerts)
+        record = _without_repetitions(record)
     while len(content := msgspec.json.encode(record, order="sorted")) > _SIZE_LIMIT and record.messages:
         record = _without_oldest(record, len(record.messages) // 10 + 1)
     return content
+
+
+def _without_long_lists(record: Record) -> Record:
+    """Return a smaller record, without the lists of nodes, LUNs and users that only add detail to its alerts."""
+    alerts = {
+        name: replace(
+            alert, items=_without_nodes_and_luns(alert.items), expected=(), impact="", interruption=None, guests=()
+        )
+        for name, alert in record.alerts.items()
+    }
+    messages = tuple(
+        replace(message, alerts=_without_nodes_and_luns(message.alerts[:_ITEMS_KEPT])) for message in record.messages
+    )
+    return replace(record, alerts=alerts, messages=messages)
+
+
+def _without_repetitions(record: Record) -> Record:
+    """Return a smaller record, without the fields that only repeat their alert, so that 1,000 silent nodes fit."""
+    repeating = (name for name, alert in record.alerts.items() if len(alert.items) == 1)
+    alerts = record.alerts | {name: replace(record.alerts[name], items=()) for name in repeating}
+    alerts |= {name: replace(alert, down="") for name, alert in alerts.items() if alert.is_announced}
+    return replace(record, alerts=alerts)
 
 
 def _without_oldest(record: Record, count: int) -> Record:
@@ -256,7 +292,7 @@ def _without_oldest(record: Record, count: int) -> Record:
     return replace(record, messages=messages, routes=states)
 
 
-def _bare(items: Iterable[Item]) -> tuple[Item, ...]:
+def _without_nodes_and_luns(items: Iterable[Item]) -> tuple[Item, ...]:
     return tuple(replace(item, nodes=(), luns=()) for item in items)
 
 
@@ -272,3 +308,7 @@ def message_id(event: str, *about: str) -> str:
     """Return the Message-ID of an event. It is always the same, so that mail clients show a repetition once."""
     digest = hashlib.sha256("\n".join((event, *about)).encode()).hexdigest()
     return f"<{digest[:40]}@alerts.pathfleet>"
+
+
+#: The stored `message` of an alert that only an update has named.
+_NO_OWN_MESSAGE: Final = message_id("unpaged")

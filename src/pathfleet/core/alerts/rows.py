@@ -11,12 +11,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import deadline, failed_io_timing
-from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable
+from pathfleet.core.alerts import deadline, failed_io_timing, interruptions
+from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable, overlap
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item
 from pathfleet.core.alerts.situation import OF_COMPARISON, Now, given_up, item_of, unknown_for
 from pathfleet.core.alerts.state import CLOSING, Sighting, State, entered, in_state, moved, state_of
-from pathfleet.core.alerts.text import guest_outcome, outcome
+from pathfleet.core.alerts.text import guest_outcome
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.doctor.rules.failed_io import POOL_NEARLY_FULL
@@ -53,28 +53,31 @@ def observed(rows: Mapping[str, Alert], now: Now) -> Rows:
     for condition in now.conditions:
         row = rows.get(condition.id)
         if row:
-            row = deadline.relapsed(row, condition, rows.get(f"{IO_FAILED}:cluster"))
+            row = deadline.after_relapse(row, condition, rows.get(f"{IO_FAILED}:cluster"))
         if row or condition.settled:
             after[condition.id] = _while_present(row, condition, now)
     for name, row in rows.items():
         if name not in after:
             after[name] = _while_absent(name, row, rows, now)
-    return outcome.followed({name: row for name, row in after.items() if row}, now)
+    return interruptions.followed({name: row for name, row in after.items() if row}, now)
 
 
 def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert | None:
-    """Return the row of a current problem, None if it needs none."""
+    """Return the next row of a problem that is found now: a new one, or its `row` in the next state.
+
+    Return None if it needs none, because it was muted before any message.
+    """
     if row is None or _is_of_replaced_part(row, condition):
         start = min(now.time, condition.since or now.time)
-        row = Alert("", condition.kind, condition.severity, start)
+        row = Alert(title="", kind=condition.kind, severity=condition.severity, since=start)
     row = replace(row, is_inherited=False, guests=guest_outcome.remembered(row, condition))
     if condition.muted:
         return _while_muted(row, condition, now)
-    if row.message:
+    if row.is_announced:
         row = replace(row, is_narrowed=False)
-        row = failed_io_timing.waiting(condition, row, now.time)  # further guests or failures need a message
-        row = deadline.with_places(row, condition)  # further nodes and LUNs need none
-    else:
+        row = failed_io_timing.with_unsent_news(condition, row, now.time)  # further guests or failures need a message
+        row = deadline.with_further_places(row, condition)  # further nodes and LUNs need none
+    else:  # until its first message, a row just follows its problem
         row = replace(titled(row, condition), kind=condition.kind, nodes=condition.nodes)
     return moved(row, Sighting.MILDER if _is_milder(row, condition, now) else Sighting.PRESENT, now.time)
 
@@ -88,7 +91,7 @@ def _while_muted(row: Alert, condition: Condition, now: Now) -> Alert | None:
     """Return the row of a muted problem, None if it was never announced."""
     row = failed_io_timing.acknowledged(row, now.time)
     # an acknowledged warning that was an outage for a while must end for the pager
-    was_outage = bool(row.message) and row.kind != IO_FAILED and _is_milder(row, condition, now)
+    was_outage = row.is_announced and row.kind != IO_FAILED and _is_milder(row, condition, now)
     return moved(row, Sighting.MILDER if was_outage else Sighting.MUTED, now.time)
 
 
@@ -103,14 +106,17 @@ def _is_milder(row: Alert, condition: Condition, now: Now) -> bool:
 
 
 def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) -> Alert | None:
-    """Return the row of a problem that is not found now, None if it is forgotten."""
-    if not row.message and not _is_kept_unannounced(name, row, now):
+    """Return the next row of a problem that is not found now, None if it is forgotten.
+
+    The problem may be repaired, or only out of sight. A row that is about to end opens again if that end is in doubt.
+    """
+    if not row.is_announced and not _is_kept_unannounced(name, row, now):
         return None
     if state_of(row) is State.ENDING and _is_down_again(name, now):
         return in_state(replace(row, is_narrowed=False), State.OPEN, now.time)
     sighting = _sighting_of_absent(name, row, now)
     wider = rows.get(row.part_of or "")
-    if wider is None or state_of(wider) in CLOSING:
+    if wider is None or state_of(wider) in CLOSING:  # no open alert includes it
         return moved(row, sighting, now.time)
     # nodes that have just returned have seen little, so an end before the wider one needs a full minute of evidence
     if sighting is Sighting.UNKNOWN and state_of(row) is State.ENDING:
@@ -136,7 +142,7 @@ def _is_kept_unannounced(name: str, row: Alert, now: Now) -> bool:
 
 
 def _sighting_of_absent(name: str, row: Alert, now: Now) -> Sighting:
-    """Return what it means that the problem of a row is not found."""
+    """Return why the problem of a row is not found: it is gone, it has become harmless, or it may only be hidden."""
     if _is_hidden_by_silence(row, now):
         return Sighting.UNKNOWN
     if _problem_with_same_harm(name, row, now):  # its users still suffer, whatever became of its cause
@@ -156,7 +162,7 @@ def _is_hidden_by_silence(row: Alert, now: Now) -> bool:
         return False
     silent = unknown_for(row.kind, now)
     if row.kind in OF_COMPARISON:
-        return not silent.isdisjoint(row.nodes)  # a comparison needs all its nodes
+        return any(node in silent for node in row.nodes)  # a comparison needs all its nodes
     return silent.issuperset(row.nodes)
 
 
@@ -167,7 +173,10 @@ def _is_given_up(row: Alert, now: Now) -> bool:
 
 
 def _has_lost_its_harm(name: str, row: Alert, now: Now) -> bool:
-    """Return whether the error about a cause now belongs to a warning or to maintenance."""
+    """Return whether the cause of an error no longer leaves its LUNs without a path, although it is not repaired.
+
+    It is then part of a warning or of maintenance, and the error can end.
+    """
     is_finding = name.partition(":")[0] in BY_CODE
     if row.severity != "error" or is_finding:
         return False
@@ -179,13 +188,14 @@ def _has_lost_its_harm(name: str, row: Alert, now: Now) -> bool:
 def _may_have_any(item: Item, luns: Collection[str]) -> bool:
     """Return whether an alert can concern one of some LUNs. An empty or cut list can stand for any LUN."""
     are_all_listed = 0 < len(item.luns) < LUNS_KEPT and bool(luns)
-    return not are_all_listed or not set(item.luns).isdisjoint(luns)
+    return not are_all_listed or overlap(item.luns, luns)
 
 
 def _problem_with_same_harm(name: str, row: Alert, now: Now) -> str | None:
-    """Return the current problem with the same harm as an included row.
+    """Return the id of a current problem that has the harm of a row which is part of a wider one.
 
-    This does not depend on the SAN, so it also works for a node's own alert, and for a cause that was wrong.
+    Such a row must not end yet. This does not depend on the SAN, so it also works for a node's own alert, and for a
+    cause that was wrong.
     """
     if not row.part_of:
         return None
@@ -194,7 +204,7 @@ def _problem_with_same_harm(name: str, row: Alert, now: Now) -> str | None:
 
 
 def _has_same_harm(item: Item, condition: Condition) -> bool:
-    """Return whether a problem is that of an alert, or also fails I/O, or makes the same LUNs unusable."""
+    """Return whether the harm of an alert goes on in a problem: the same one, failed I/O, or its unusable LUNs."""
     if item.id == condition.id or item.kind == condition.kind == IO_FAILED:
         return True
     if not (makes_luns_unusable(item) and makes_luns_unusable(condition)):
@@ -216,7 +226,7 @@ def superseding_ids(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
     present = {condition.id for condition in now.conditions}
     by_row = {}
     for name, row in rows.items():
-        if name in present or not row.message:
+        if name in present or not row.is_announced:
             continue
         wider = now.superseded_by(name)
         if wider not in present:
@@ -239,7 +249,7 @@ def with_included_rows(rows: Mapping[str, Alert], now: Now) -> Rows:
 
 def _can_include(wider: Alert, row: Alert) -> bool:
     """Return whether a row may wait for the end of a wider one."""
-    if not wider.message:
+    if not wider.is_announced:
         return False
     # under a warning, an error would stay open on the pager long after I/O has returned
     return wider.severity == "error" or row.severity != "error"

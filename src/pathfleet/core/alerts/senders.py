@@ -18,14 +18,18 @@ TOLERATED_SECONDS: Final = STALE - REFRESH
 
 
 def is_outlier(own: str, peers: Iterable[Column], offsets: Mapping[str, int], now: float) -> bool:
-    """Return whether a node's clock is far from that of most running agents. In a tie, the first node's counts."""
+    """Return whether a node's clock is far from that of most running agents. In a tie, the first node's counts.
+
+    Such a node must not send, because it would keep contradicting the others.
+    """
     if not offsets:
         return False
     offsets_of_running = {own: offsets.get(own, 0)}
     for column in peers:
         offset = offsets.get(column.node, 0)
         report = column.published.fabric
-        if column.online and not column.has_stopped and report and abs(now + offset - report.time) <= STALE:
+        has_fresh_report = report is not None and abs(now + offset - report.time) <= STALE
+        if column.online and not column.has_stopped and has_fresh_report:
             offsets_of_running[column.node] = offset
 
     def count_agreeing(offset: int) -> int:

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.alerts.aftermath import Aftermath
-from pathfleet.core.alerts.conditions import NVME_GONE, Condition, makes_luns_unusable
+from pathfleet.core.alerts.conditions import NVME_GONE, Condition, makes_luns_unusable, overlap
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Expected, Guest, Interruption, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import COMPARED, SILENCE
@@ -110,14 +110,19 @@ def unknown_for(kind: str, now: Now) -> frozenset[str]:
 
 
 def given_up(alert: Alert, now: Now) -> list[bool]:
-    """Return for each LUN of an alert whether less of it is expected than before. Empty if that is unknown."""
+    """Return for each LUN of an alert whether fewer nodes or paths are expected of it than at its announcement.
+
+    An admin has then accepted the loss or retired the LUN, so the end is no repair. The list is empty if that is
+    unknown.
+    """
     if not alert.expected or not alert.items:
         return []
     by_lun = []
     for before, (nodes, maps, paths) in zip(alert.expected, now.expected(alert.items[0]), strict=False):
         nodes_before, maps_before, paths_before = before
         expects_fewer_paths = paths < paths_before and maps >= maps_before  # a lost map also lowers the sum of paths
-        by_lun.append(nodes < max(nodes_before, 1) or expects_fewer_paths)
+        expects_fewer_nodes = nodes < nodes_before or nodes < 1
+        by_lun.append(expects_fewer_nodes or expects_fewer_paths)
     return by_lun
 
 
@@ -152,18 +157,19 @@ def remainders(alert: Alert, now: Now) -> list[Condition]:
 
 
 def _is_remainder(condition: Condition, item: Item) -> bool:
-    """Return whether another cause about LUNs still has some paths, LUNs and nodes of an alert."""
+    """Return whether a condition is what a partial repair has left of an alert about LUNs, under another id."""
     former = CauseId.parse(item.cause or "")
     current = CauseId.parse(condition.cause or "")
-    if condition.id == item.id or not all(cause.wwid and cause.mode is Mode.DOWN for cause in (former, current)):
+    are_both_about_lost_luns = all(cause.wwid and cause.mode is Mode.DOWN for cause in (former, current))
+    if condition.id == item.id or not are_both_about_lost_luns:
         return False
     has_same_paths = current.part_id in ("", former.part_id) or PartId.parse(current.part_id).is_node
-    may_share_luns = len(item.luns) >= LUNS_KEPT or not set(item.luns).isdisjoint(condition.luns)
-    return has_same_paths and may_share_luns and not set(item.nodes).isdisjoint(condition.nodes)
+    may_share_luns = len(item.luns) >= LUNS_KEPT or overlap(item.luns, condition.luns)
+    return has_same_paths and may_share_luns and overlap(item.nodes, condition.nodes)
 
 
 def ending_of(alert: Alert, now: Now) -> Ending:
-    """Return how an alert that is over has ended."""
+    """Return why an alert is over, which chooses the words of its end. Only a known repair may say "Resolved"."""
     if alert.kind in _UNPROVEN:
         return _UNPROVEN[alert.kind]
     if alert.is_inherited:
@@ -181,7 +187,10 @@ def ending_of(alert: Alert, now: Now) -> Ending:
 
 
 def _ending_by_expectations(alert: Alert, now: Now) -> Ending:
-    """Return whether what an alert missed is back, or is no longer expected."""
+    """Return how an alert has ended, by comparing what its nodes expect now with what they expected at its start.
+
+    A problem also disappears if its LUNs or paths are no longer expected, which is no repair.
+    """
     given_up_by_lun = given_up(alert, now)
     if given_up_by_lun and all(given_up_by_lun):
         return Ending.GIVEN_UP
@@ -197,4 +206,6 @@ def _ending_by_expectations(alert: Alert, now: Now) -> Ending:
         return Ending.PARTLY
     rule = BY_CODE.get(_CODES.get(alert.kind, alert.kind))
     is_all_still_expected = bool(given_up_by_lun) and not any(given_up_by_lun)
-    return Ending.UNSURE if rule and rule.may_leave and not is_all_still_expected else Ending.REPAIRED
+    if rule and rule.may_leave and not is_all_still_expected:
+        return Ending.UNSURE  # such a problem can also end without a repair
+    return Ending.REPAIRED

@@ -61,42 +61,45 @@ _CONTINUED: Final = (
     (_ENDING, Sighting.HARMLESS),
 )
 UNANNOUNCED: Final = (_WAITING, _HIDDEN)
-NO_ERROR: Final = (_EASING, _FADING)
+BECOMING_WARNING: Final = (_EASING, _FADING)
 CLOSING: Final = (_FADING, _ENDING)
 
 
 def state_of(alert: Alert) -> State:
-    """Return the state of an alert."""
-    if not alert.message:
-        return _HIDDEN if alert.over else _WAITING
-    if alert.over:
-        return _FADING if alert.eased else _ENDING
-    if alert.eased:
+    """Return the state of an alert, which follows from the times that it has."""
+    if not alert.is_announced:
+        return _HIDDEN if alert.absent_since else _WAITING
+    if alert.absent_since:
+        return _FADING if alert.milder_since else _ENDING
+    if alert.milder_since:
         return _EASING
     return _MUTED if alert.muted else _OPEN
 
 
 def entered(alert: Alert) -> int:
     """Return since when an alert has its state. For an open one, that is its beginning."""
-    return alert.over or alert.eased or alert.muted or alert.since
+    return alert.absent_since or alert.milder_since or alert.muted or alert.since
 
 
-def is_dormant(alert: Alert, alerts: Mapping[str, Alert]) -> bool:
+def is_part_of_inactive_alert(alert: Alert, alerts: Mapping[str, Alert]) -> bool:
     """Return whether an alert is part of one that is muted or about to end. It then covers no further outage."""
     wider = alerts.get(alert.part_of or "")
     return wider is not None and state_of(wider) is not _OPEN
 
 
 def in_state(alert: Alert, state: State, since: int) -> Alert:
-    """Return an alert with the times that make a state. `muted` stays set until the alert is announced again."""
-    over = since if state in (_HIDDEN, *CLOSING) else None
-    eased = since if state in NO_ERROR else None
+    """Return an alert that has a state since this time, by setting the fields that `state_of` reads.
+
+    `muted` stays set until the alert is announced again.
+    """
+    absent_since = since if state in (_HIDDEN, *CLOSING) else None
+    milder_since = since if state in BECOMING_WARNING else None
     muted = since if state is _MUTED else None
-    return replace(alert, over=over, eased=eased, muted=alert.muted or muted)
+    return replace(alert, absent_since=absent_since, milder_since=milder_since, muted=alert.muted or muted)
 
 
 def moved(alert: Alert, sighting: Sighting, now: int) -> Alert | None:
-    """Return an alert after a sighting, None if it is forgotten."""
+    """Return an alert in the state that `_NEXT` has for this sighting of its problem, None if it is forgotten."""
     state = state_of(alert)
     following = _NEXT[state][sighting.value - 1]
     if following is None:

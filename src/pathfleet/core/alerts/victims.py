@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition, is_of_paths, makes_luns_unusable
-from pathfleet.core.alerts.impact import awaits_use, impact_of
+from pathfleet.core.alerts.impact import impact_of, may_turn_out_unused
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems.assembly import why_not_forgotten
@@ -38,7 +38,7 @@ def with_victims(condition: Condition, examined: Examined, earlier: Mapping[str,
         return replace(condition, guests=why_not_forgotten(condition.problem, examined))
 
     impact = impact_of(harmed, examined, earlier)
-    settled = condition.settled and not awaits_use(harmed, examined)  # its impact keeps the deadline
+    settled = condition.settled and not may_turn_out_unused(harmed, examined)  # the deadline still holds
     victims = tuple((user.node, user.name) for user in _guests_without_io(condition, harmed, examined, earlier))
     condition = replace(condition, impact=impact, settled=settled, victims=victims)
     if condition.kind in STUCK_CODES:  # each guest has a mark, so that a further one is sent too
@@ -53,7 +53,11 @@ def with_victims(condition: Condition, examined: Examined, earlier: Mapping[str,
 def _with_guests_on_luns(
     condition: Condition, harmed: Harmed, examined: Examined, earlier: Mapping[str, Column]
 ) -> Condition:
-    """Return an error that names the guests on its LUNs, by the best evidence: running, possible, or idle users."""
+    """Return an error with the sentence that names the guests on its LUNs.
+
+    It uses the best evidence: the guests that run without a path, or else those that may use the LUNs, or else what
+    needs the idle LUNs. The probable guests of silent nodes follow.
+    """
     is_last_report = condition.kind == LAST_REPORT_FAILED
     probable = "" if is_last_report else _probable_guests(harmed)
     if condition.impact and not probable:  # a message omits the sentence if its summary has all these names
@@ -61,6 +65,7 @@ def _with_guests_on_luns(
     pathless = harmed.cut_off if condition.cause else harmed.everyone
     if is_of_paths(condition) and (running := _guest_labels(by_kind_and_node(pathless.running))):
         sentence = _sentence("Guests without a path", running)
+        # each guest has a mark, so that a further one is sent too
         condition = replace(condition, marks=tuple(map(mark, running[:LISTED])))
     elif condition.impact and condition.impact.guests:
         possible = harmed.cut_off.possible(earlier) | harmed.stalled.possible(earlier)
@@ -78,7 +83,7 @@ def _with_guests_on_luns(
 def _guests_without_io(
     condition: Condition, harmed: Harmed, examined: Examined, earlier: Mapping[str, Column]
 ) -> list[NodeUser]:
-    """Return the guests whose I/O an error stops."""
+    """Return the guests whose I/O an error stops, so that its end can say whether they run again."""
     users: Iterable[NodeUser] = harmed.stuck | harmed.pool_users
     if condition.kind == IO_FAILED:
         failures = unaccepted(examined).items()

@@ -237,14 +237,17 @@ def _fitted(service: NotifyBase, message: Message) -> Message:
 
 
 def _skip_reached_receivers(service: NotifyBase, progress: Progress, incident: str) -> None:
-    """Make a service note its receivers and pieces in `progress`, and skip those of an earlier try.
+    """Patch a service of Apprise so that another try of a message skips the receivers that already have it.
 
-    Apprise's own list lasts only for one call. It has neither the chats of a Telegram URL with `template=`, nor a task
-    of Vikunja or Taskade whose details were refused. Each try repeats these.
+    Apprise sends a message in pieces, each to several receivers, and its own list of these lasts only for one call.
+    The patched methods note both in `progress`, which lasts from try to try.
+
+    That list has neither the chats of a Telegram URL with `template=`, nor a task of Vikunja or Taskade whose details
+    were refused. Each try repeats these.
     """
     is_delivered = service.is_delivered
     mark_delivered = service.mark_delivered
-    piece = ""
+    piece = ""  # the piece that is being sent, empty between pieces
 
     def send_once(send_piece: Callable[..., bool], /, *args: object, **given: object) -> bool:
         nonlocal piece
@@ -256,12 +259,12 @@ def _skip_reached_receivers(service: NotifyBase, progress: Progress, incident: s
                 progress.add(piece)
             return is_sent
         finally:
-            piece = ""
+            piece = ""  # the piece that is being sent, empty between pieces
 
-    def has(key: object, per_message: bool = False) -> bool:
+    def has_reached(key: object, per_message: bool = False) -> bool:
         return (not per_message and progress.had(f"{piece} {key!r}")) or is_delivered(key, per_message)
 
-    def mark(key: object, per_message: bool = False) -> None:
+    def note_reached(key: object, per_message: bool = False) -> None:
         if piece and not per_message:  # an icon is no alert
             progress.add(f"{piece} {key!r}")
         mark_delivered(key, per_message)
@@ -269,7 +272,7 @@ def _skip_reached_receivers(service: NotifyBase, progress: Progress, incident: s
     for name in ("send", *(f"send_{form.value}" for form in NotifyFormat)):
         if callable(method := getattr(service, name, None)):
             vars(service)[name] = partial(send_once, method)
-    vars(service).update(is_delivered=has, mark_delivered=mark)
+    vars(service).update(is_delivered=has_reached, mark_delivered=note_reached)
 
 
 def _notify(service: NotifyBase, message: Message, kind: NotifyType, progress: Progress, incident: str = "") -> bool:

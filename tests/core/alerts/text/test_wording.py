@@ -17,8 +17,8 @@ from tests.core.alerts.made_up import made_up, replace
 TO = ("mail",)
 PORT = made_up("p", "host-port", "error", "Port 1 is down", "VM 1 has no path.", "Check it.", evidence="No path.")
 NEW = Alert(PORT.title, PORT.kind, "error", 60, ("a",), down="Port 1")
-OVER = replace(NEW, message="<1>", over=90)
-EASED = replace(NEW, message="<1>", eased=90)
+OVER = replace(NEW, message="<1>", absent_since=90)
+EASED = replace(NEW, message="<1>", milder_since=90)
 NOW = Now(200, (PORT,), {})
 SINCE = "Since 1970-01-01 00:01:00 UTC."
 DETAILS = f"Port 1 is down.\nVM 1 has no path.\n\nDetails:\n\n{SINCE}\nCheck it.\n"
@@ -207,11 +207,11 @@ def test_the_subject_of_several_ends_is_true_of_all(alerts, start):
     ("news", "is_another_end"),
     [
         pytest.param({"since": 70}, True, id="a further failure"),
-        pytest.param({"eased": 70}, True, id="no longer an error"),
+        pytest.param({"milder_since": 70}, True, id="no longer an error"),
         pytest.param({"message": "<1>"}, False, id="worse"),
         pytest.param({"muted": 70}, False, id="unmuted"),
-        pytest.param({"spread": 70}, False, id="further nodes"),
-        pytest.param({"marked": 70}, False, id="further guests"),
+        pytest.param({"revised_at": 70}, False, id="further nodes"),
+        pytest.param({"marks_sent_at": 70}, False, id="further guests"),
     ],
 )
 def test_news_gets_its_own_id_so_that_no_mail_client_hides_it(news, is_another_end):

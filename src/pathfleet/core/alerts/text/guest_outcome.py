@@ -37,14 +37,18 @@ def remembered(row: Alert, condition: Condition) -> tuple[Guest, ...]:
 
 
 def by_state(rows: Iterable[Alert], now: Now) -> _ByState:
-    """Return the guests of some rows by their states, without those that only wait for another outage to end."""
+    """Return the guests of some ending rows by their current state, the worst first, for the message of their end.
+
+    It leaves out those that only wait for another outage to end.
+    """
     guests = {guest for row in rows for guest in row.guests}
     if not guests:
         return {}
     waiting = {guest for condition in now.conditions if condition.kind != IO_FAILED for guest in condition.victims}
     grouped = defaultdict[RunState, list[Guest]](list)
     for guest, state in sorted(now.run_states(guests).items()):
-        if state in CODE_OF_STATE or guest not in waiting:
+        is_stuck = state in CODE_OF_STATE  # it is paused, or holds a dead disk
+        if is_stuck or guest not in waiting:
             grouped[state].append(guest)
     return {state: grouped[state] for state in _LABELS if state in grouped}
 

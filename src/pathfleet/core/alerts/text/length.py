@@ -41,11 +41,11 @@ def _forms(text: str, outline: Outline) -> Iterator[str]:
     paragraphs = text.strip("\n").split("\n\n")
     has_link = len(paragraphs) > 1 and paragraphs[-1].startswith(("http://", "https://"))
     link = [paragraphs.pop()] if has_link else []
-    if outline.summary:
+    if outline.summary:  # drop the details from the end, and then keep only the summary
         for count in range(len(paragraphs) - 1, outline.summary + 1, -1):
             yield "\n\n".join((*_with_checks(paragraphs[:count], outline), "\n".join((_SHORTENED, *link))))
         lines = "\n".join(paragraphs[: outline.summary]).split("\n")
-    elif len(paragraphs) > 1:
+    elif len(paragraphs) > 1:  # keep the first line of each paragraph
         lines = [paragraph.partition("\n")[0] for paragraph in paragraphs]
     else:
         lines = paragraphs[0].split("\n")
@@ -66,8 +66,10 @@ def _forms_of_lines(lines: list[str], link: list[str], full_width: int) -> Itera
     harm = [cut(line, _WIDTHS[-1]) for line in lines if not line.startswith(" ")]
     causes = [cut(line, _WIDTHS[-1]) for line in lines if line.startswith(" ")]
     while len(harm) > 1 or len(causes) > 1:
-        max(causes, harm, key=len).pop()
+        longer_list = max(causes, harm, key=len)
+        longer_list.pop()
         yield "\n".join((*harm, *causes, _SHORTENED, *link))
     for width in range(_WIDTHS[-1], 19, -10):
         yield "\n".join((*(cut(line, width) for line in (*harm, *causes)), *link))
-    yield from (*link, *(cut(line, width) for line in harm for width in range(_WIDTHS[-1], 0, -10)))
+    yield from link
+    yield from (cut(line, width) for line in harm for width in range(_WIDTHS[-1], 0, -10))

@@ -32,7 +32,7 @@ def sections(
     said = {sentence for line in summary for sentence in _BETWEEN_SENTENCES.split(line)}
     paragraphs = []
     for condition in conditions:
-        lines = [_not_said_yet(line, said) for line in _details(condition, summary, has_harm=bool(harms))]
+        lines = [_take_unsaid(line, said) for line in _details(condition, summary, has_harm=bool(harms))]
         heading = f"{condition.problem.short_id}  Since {moment(condition.since or 0, now.zone)}.".lstrip()
         paragraphs.append("\n".join(filter(None, (heading, *lines))))
     return summary, paragraphs
@@ -47,10 +47,11 @@ def _summary(
     if worst:
         time_left = _time_left([*conditions, *undescribed], worst, now)
         lines = [" ".join(f"{harm.text}." for harm in worst), time_left, _cause(first)]
-    else:
+    else:  # it has no harm of its own severity, so its title leads
         lines = [f"{_with_id(first.title, first.problem)}.", "" if harms else first.effect]
     if first.action:
         lines.append(f"First step: {first.action}.")
+    # the one condition about failed I/O has a source for each incident, and its title has only the first
     further_incidents = [source for condition in conditions for source in condition.sources[1:][:_INCIDENTS_NAMED]]
     for problem in (*further_incidents, *(other.problem for other in others)):
         title = _with_id(problem.title, problem)
@@ -60,10 +61,10 @@ def _summary(
 
 
 def _time_left(conditions: Sequence[Condition], harms: Iterable[Harm], now: Now) -> str:
-    """Return how long I/O can still wait, or an empty text if none is known to wait."""
+    """Return the sentence about how long queued I/O can still wait before it fails. Empty if none is known to wait."""
     kinds = {harm.kind for harm in harms}
     has_users = any(condition.impact and condition.impact.nodes for condition in conditions)
-    if has_users and not kinds.isdisjoint(("no-path", "no-map")):
+    if has_users and ("no-path" in kinds or "no-map" in kinds):
         queue = now.queue(conditions)
         text = queue.queue_text(now.time)
         if queue.queued_until and queue.queued_until > now.time:  # the message may be read later
@@ -92,7 +93,10 @@ def _with_id(text: str, problem: Problem) -> str:
 
 
 def _details(condition: Condition, summary: Sequence[str], *, has_harm: bool) -> list[str]:
-    """Return the lines of a condition that the summary may lack."""
+    """Return the lines of the paragraph about one condition: its evidence, guests, remedy and note. Some are empty.
+
+    `has_harm`: the summary already has the harm, so the evidence leaves that out.
+    """
     if not has_harm:
         evidence = condition.effect
     elif condition.beside_harm is not None:
@@ -113,7 +117,7 @@ def _are_all_named(guests: Sequence[str], lines: Sequence[str]) -> bool:
     return bool(guests) and all(re.search(rf"{re.escape(guest)}(?!\w)", text) for guest in guests)
 
 
-def _not_said_yet(line: str, said: set[str]) -> str:
+def _take_unsaid(line: str, said: set[str]) -> str:
     """Return a line without the sentences that are among the `said` ones, and add its own to these."""
     sentences = [sentence for sentence in dict.fromkeys(_BETWEEN_SENTENCES.split(line)) if sentence not in said]
     said.update(sentences)

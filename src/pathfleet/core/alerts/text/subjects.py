@@ -32,7 +32,10 @@ def subjects(
 
 
 def _subject(condition: Condition, harm: Headline | None, other_part: str) -> str:
-    """Return the harm of a condition and then its cause. `other_part` may be at fault instead."""
+    """Return the subject for one condition: its harm, and then its cause.
+
+    `other_part` names a part that may be at fault instead of the one in its title.
+    """
     title = condition.title
     if other_part:
         title = f"{condition.down} or {other_part} is down" if condition.down else f"{title} (or {other_part})"
@@ -49,9 +52,13 @@ def _subject(condition: Condition, harm: Headline | None, other_part: str) -> st
 
 
 def _alternative(cause: CauseEntry, parts: Mapping[str, Part], names: Mapping[str, str]) -> str:
-    """Return the controller of a failed port, if another failure hides its other ports."""
+    """Return the name of a controller that may have failed instead of a target port, or else an empty text.
+
+    That is possible if another failure hides its other ports.
+    """
     if cause.kind != "array-port" or cause.id not in parts:
         return ""
     possible = (parts[other.id] for other in cause.also_possible if other.kind == "controller" and other.id in parts)
+    # such a controller serves other connections than this port alone
     wider = (part for part in possible if part.through != parts[cause.id].through)
     return next((f"controller {names.get(part.id, part.name)}" for part in wider), "")

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Event, Failover, Item, Message, message_id
 from pathfleet.core.alerts.situation import Ending, Now, ending_of, item_of, remainders
-from pathfleet.core.alerts.state import NO_ERROR, entered, state_of
+from pathfleet.core.alerts.state import BECOMING_WARNING, entered, state_of
 from pathfleet.core.alerts.text import outcome, page
 from pathfleet.core.alerts.text.length import Outline
 from pathfleet.core.alerts.text.page import moment
@@ -24,7 +24,7 @@ from pathfleet.core.text.words import listed
 
 _SHOWN: Final = 20
 _NO_OUTCOME: Final = outcome.Outcome()
-_EASED: Final = "Downgraded to warning: "
+_DOWNGRADED: Final = "Downgraded to warning: "
 _NOT_REPEATED: Final = "Not repeated: "
 _PATH_OF_ANOTHER_LUN: Final = "path-of-another-lun"
 _STAYS_A_WARNING: Final = (
@@ -83,38 +83,51 @@ _ENDINGS: Final = {
 
 
 def beginning(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, included: Sequence[Alert] = ()) -> Message:
-    """Return the message about current problems: what a phone must show, and then the details of each."""
+    """Return the message that announces some alerts: a summary that fits a phone, and then the details of each.
+
+    `included` has the earlier alerts that these wider ones now include.
+    """
     by_id = {condition.id: condition for condition in now.conditions}
     conditions = {name: replace(by_id[name], since=alert.since) for name, alert in alerts.items()}
+    # a cause is in the background if it shares its outage with a more urgent one
     foreground_first = sorted(conditions.values(), key=lambda condition: condition.is_background)
     subjects = _subjects(foreground_first[:_SHOWN], alerts, now)
-    alerts = {name: alerts[name] for name in dict.fromkeys((*subjects, *alerts))}
-    shown = [conditions[name] for name in subjects]
+    described = [conditions[name] for name in subjects]
     undescribed = foreground_first[_SHOWN:]
+    urgent_first = {name: alerts[name] for name in dict.fromkeys((*subjects, *alerts))}
 
-    eased = [alert for alert in alerts.values() if state_of(alert) in NO_ERROR]
-    summary, details = page.sections(shown, undescribed, now, outcome.of(eased, now).sentences)
+    # the outage of an error that becomes a warning is over, so the summary begins with its outcome
+    downgraded = [alert for alert in urgent_first.values() if state_of(alert) in BECOMING_WARNING]
+    summary, details = page.sections(described, undescribed, now, outcome.of(downgraded, now).sentences)
     head = ["\n".join(summary), "Details:"]
     if included:
         titles = (alert.title for alert in included[:_SHOWN])
         details.append("\n".join(("This includes what was reported before:", *titles)))
-    foreground_count = sum(not condition.is_background for condition in conditions.values())
-    message = _message("begin", alerts, _topic(subjects[shown[0].id], foreground_count), head + details, now)
 
-    own_subjects = {item.key: _clean(subjects[item.id]) for item in message.alerts if item.id in subjects}
-    outline = Outline(
-        summary=1,
-        checks=tuple(_clean(condition.check) for condition in shown if condition.check),
-        places=_places(message.alerts, head, details),
-        subjects=own_subjects if len(subjects) > 1 else {},
-    )
+    foreground_count = sum(not condition.is_background for condition in conditions.values())
+    topic = _topic(subjects[described[0].id], foreground_count)
+    message = _message("begin", urgent_first, topic, head + details, now)
+    outline = _outline(message.alerts, described, subjects, _places(message.alerts, head, details))
     return replace(message, to=to, outline=outline)
+
+
+def _outline(
+    items: Sequence[Item], described: Sequence[Condition], subjects: Mapping[str, str], places: dict[str, int]
+) -> Outline:
+    """Return the structure of a beginning, with which a delivery can shorten its text, or find one alert in it."""
+    subjects_by_key = {item.key: _clean(subjects[item.id]) for item in items if item.id in subjects}
+    return Outline(
+        summary=1,
+        checks=tuple(_clean(condition.check) for condition in described if condition.check),
+        places=places,
+        subjects=subjects_by_key if len(subjects) > 1 else {},  # a single alert has the subject of the message
+    )
 
 
 def _subjects(conditions: Sequence[Condition], alerts: Mapping[str, Alert], now: Now) -> Mapping[str, str]:
     """Return the subject of each condition by id, the most urgent first."""
-    if state_of(alerts[conditions[0].id]) in NO_ERROR:
-        return {condition.id: _EASED + condition.title for condition in conditions}
+    if state_of(alerts[conditions[0].id]) in BECOMING_WARNING:
+        return {condition.id: _DOWNGRADED + condition.title for condition in conditions}
     return now.subjects(conditions)
 
 
@@ -162,31 +175,41 @@ def end(
     lasting: Sequence[Alert] = (),
     result: outcome.Outcome = _NO_OUTCOME,
 ) -> Message:
-    """Return the message about alerts that are over, or no longer errors. It begins with the `result` of their outage.
+    """Return the message about alerts that are over, or no longer errors.
 
-    `lasting`: the further causes of that outage, which stay open as warnings.
+    Its subject says how they ended. Its text begins with the `result` of their outage, and has a paragraph for each
+    alert and for each `lasting` one: a further cause of that outage, which stays open as a warning.
     """
     alerts = dict(sorted(alerts.items(), key=lambda named: _place_in_end(named[1])))
-    over = [alert for alert in alerts.values() if state_of(alert) not in NO_ERROR]
+    over = [alert for alert in alerts.values() if state_of(alert) not in BECOMING_WARNING]
     ending = _common_ending(over, now) if over else None  # None if all are only downgraded
     first = next(iter(alerts.values()))
-    headline = result.headline
-    if not headline and any(alert.kind == _PATH_OF_ANOTHER_LUN for alert in over):
-        headline = "Check the data on both LUNs"
-    topic = _topic(first.title, len(over or alerts)) + _clean(f". {headline}" if headline else "")
+    topic = _topic(first.title, len(over or alerts)) + _what_is_left_to_do(over, result)
+    verdict = _ENDINGS[ending][0] if ending else _DOWNGRADED  # such as "Resolved: "
+    subject = _clean(result.lead) + verdict + topic
 
-    parts = [_end_paragraph(alert, now) for alert in (*[*alerts.values()][:_SHOWN], *lasting[:_SHOWN])]
-    parts[0] = "\n".join((*result.sentences, parts[0]))
-    prefix = _clean(result.lead) + (_ENDINGS[ending][0] if ending else _EASED)
-    message = _message("end", alerts, prefix + topic, parts, now)
-    if ending is Ending.REPAIRED and not result.lead:  # nothing is resolved while guests are still down
+    described = (*list(alerts.values())[:_SHOWN], *lasting[:_SHOWN])
+    paragraphs = [_end_paragraph(alert, now) for alert in described]
+    paragraphs[0] = "\n".join((*result.sentences, paragraphs[0]))
+    message = _message("end", alerts, subject, paragraphs, now)
+    are_guests_still_down = bool(result.lead)
+    if ending is Ending.REPAIRED and not are_guests_still_down:
         message = replace(message, topic=topic, is_resolved=True)
     return replace(message, to=to)
 
 
+def _what_is_left_to_do(over: Sequence[Alert], result: outcome.Outcome) -> str:
+    """Return the sentence that the subject of an end adds if the admin is not done, or else an empty text."""
+    if result.headline:
+        return _clean(f". {result.headline}")
+    if any(alert.kind == _PATH_OF_ANOTHER_LUN for alert in over):
+        return ". Check the data on both LUNs"
+    return ""
+
+
 def _place_in_end(alert: Alert) -> tuple[bool, bool]:
     """Return a sort key that begins with what is over, and of that with the cause that led its page."""
-    return state_of(alert) in NO_ERROR, bool(alert.interruption and alert.interruption.is_background)
+    return state_of(alert) in BECOMING_WARNING, bool(alert.interruption and alert.interruption.is_background)
 
 
 def _common_ending(alerts: Sequence[Alert], now: Now) -> Ending:
@@ -197,12 +220,11 @@ def _common_ending(alerts: Sequence[Alert], now: Now) -> Ending:
     return endings.pop() if len(endings) == 1 else Ending.UNSURE
 
 
-#: The `message` of an error that only an update has named.
-UNPAGED: Final = message_id("unpaged")
-
-
 def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
-    """Yield the texts from which the id of a message is made. All nodes must agree on them exactly.
+    """Yield the texts from which the id of a message is hashed.
+
+    A receiver can drop a message whose id it knows. So all nodes must make the same texts for one message, and each
+    further message about the same alerts needs another text.
 
     `occasion`: the time and routes of a reminder, whose alerts are the same each time.
     """
@@ -211,9 +233,9 @@ def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iter
     yield from occasion
     if event == "begin":
         yield from _reasons_to_announce_again(rows)
-    yield from (f"eased {row.eased}" for row in rows if row.eased)
+    yield from (f"eased {row.milder_since}" for row in rows if row.milder_since)
     if event == "end":
-        yield from (f"narrowed {row.over}" for row in rows if row.is_narrowed)
+        yield from (f"narrowed {row.absent_since}" for row in rows if row.is_narrowed)
     was_announced_before = any(row.message for row in rows)
     if event == "begin" and was_announced_before:
         yield "worse"
@@ -221,13 +243,13 @@ def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iter
 
 def _reasons_to_announce_again(rows: Collection[Alert]) -> Iterator[str]:
     yield from (f"unmuted {row.muted}" for row in rows if row.muted)
-    yield from (f"spread {row.spread}" for row in rows if row.spread)
-    yield from (f"marked {row.marked}" for row in rows if row.marked)
+    yield from (f"spread {row.revised_at}" for row in rows if row.revised_at)
+    yield from (f"marked {row.marks_sent_at}" for row in rows if row.marks_sent_at)
     yield from (f"again {row.outlasted}" for row in rows if row.outlasted)
 
 
 def _message(event: Event, alerts: Mapping[str, Alert], topic: str, parts: list[str], now: Now) -> Message:
-    """Return a message without routes. `parts`: its paragraphs."""
+    """Return a message about some alerts, with its id, subject and link, but no routes. `parts`: its paragraphs."""
     first = next(iter(alerts.values()))
     items = tuple(item_of(name, alert, now) for name, alert in alerts.items())
     if len(alerts) > _SHOWN:
@@ -244,7 +266,7 @@ def _message(event: Event, alerts: Mapping[str, Alert], topic: str, parts: list[
         title=_clean(tag) + topic,
         text="\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
         to=(),
-        about=None if first.message == UNPAGED else first.message,  # unrelated mails must not share a thread
+        about=None if first.is_named_only_in_update else first.message,  # unrelated mails must not share a thread
         key=items[0].key,
         cluster=now.cluster,
         alerts=items,
@@ -257,11 +279,14 @@ def _link(item: Item, alert: Alert, now: Now) -> str | None:
     """Return the address of an alert's incident, which still works after its end."""
     if now.history_page is None:
         return now.page
-    return f"{now.history_page}?{urlencode({'id': item.id, 'at': alert.marked or alert.since})}"
+    return f"{now.history_page}?{urlencode({'id': item.id, 'at': alert.marks_sent_at or alert.since})}"
 
 
 def _places(items: Sequence[Item], head: Sequence[str], parts: Sequence[str]) -> dict[str, int]:
-    """Return by key the number of the paragraph with which the text of each alert begins. `head` precedes them."""
+    """Return by key the number of the paragraph with which the text of each alert begins, for its `Outline`.
+
+    `parts` has one text for each of the `items`, and `head` the texts before them.
+    """
     starts = [0, *accumulate(part.count("\n\n") + 1 for part in (*head, *parts))]
     return dict(zip((item.key for item in items[:_SHOWN]), starts[len(head) :], strict=False))
 
@@ -285,7 +310,7 @@ def _mixed_up(alert: Alert) -> str:
 
 def _end_paragraph(alert: Alert, now: Now) -> str:
     """Return the text about an alert that is over: how it has ended, what to check, and when that was."""
-    if state_of(alert) in NO_ERROR:
+    if state_of(alert) in BECOMING_WARNING:
         return _downgrade_paragraph(alert, now)
     ending = ending_of(alert, now)
     lasting = "; ".join(condition.title for condition in remainders(alert, now)[:_SHOWN])
@@ -300,7 +325,9 @@ def _end_paragraph(alert: Alert, now: Now) -> str:
         text += f".\nWrites may have reached the wrong volume. Check the data on {_mixed_up(alert)}"
     text += f".\n{'Resolved' if ending is Ending.REPAIRED else 'Closed'} at {moment(entered(alert), now.zone)}"
     is_unseen = alert.interruption and (alert.interruption.is_start_unseen or alert.interruption.is_end_unseen)
-    if alert.is_narrowed or alert.is_mistimed or is_unseen:  # a narrowed one lost its start when it was replaced
+    # a narrowed one lost its start when it was replaced
+    is_duration_unknown = alert.is_narrowed or alert.is_mistimed or is_unseen
+    if is_duration_unknown:
         return f"{text}."
     return f"{text}, after {duration_text(entered(alert) - alert.since)}."
 
