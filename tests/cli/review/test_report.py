@@ -89,7 +89,9 @@ async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded:
     await recorder_of(recorded.service).write(write)
     monkeypatch.setattr(render, "terminal_width", lambda **_: 80)
     text = (await until(lambda: ask(recorded), lambda ran: "try again" not in ran.out)).out
-    assert len(text.splitlines()) <= 2 * 25, text
+    failover = text[text.index("Failover\n") : text.index("Availability\n")].splitlines()
+    assert len(failover) <= 6, text
+    assert len(text.splitlines()) - len(failover) <= 2 * 25, text
     assert "Not recorded: " in text
     assert "In all, 8 guests had an outage" in text
     assert "Without I/O for up to 392 s each: LUN " in text

@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.core.fabric.impact.answer import AfterReboot
+from pathfleet.features.failover.core.document import Failover, Failovers, Pause
 from pathfleet.features.history.core.days.document import ArrayCapacity, Trends, Worsening
 from pathfleet.features.history.core.document import Availability, Uptime
 from pathfleet.features.history.core.incidents.document import Incident
@@ -53,6 +54,17 @@ def rows(title, most=10, **fields):
 
 def uptime(name, seconds, planned=0, *, is_upper_bound=False):
     return Uptime(name, ("pve1",), seconds, planned, 0, 0, 0, DAY - seconds, DAY, 1 - seconds / DAY, is_upper_bound)
+
+
+def test_each_component_has_a_row_with_its_last_failover_and_failed_io_comes_first():
+    switch = Failover("switch:A/1", "san-a", 0, 60, True, Pause(15, 17), {"pve2": "io-sampling is off"}, False)
+    port = Failover("array-port:1", "port 1", 0, 60, False, None, {"pve1": "no I/O ran"}, True)
+    failovers = Failovers((switch, port), {"switch:B/1": "san-b"})
+    assert [(title, when.split()[-1], *rest) for title, when, *rest in rows("Failover", failovers=failovers)] == [
+        ("port 1", "unplanned", "not measured on pve1 (no I/O ran)", "some"),
+        ("san-a", "planned", "between 15 and 17 s; not measured on pve2 (io-sampling is off)", "none"),
+    ]
+    assert "Never tested: san-b." in blocks("Failover", failovers=failovers)
 
 
 def test_planned_time_is_apart_and_is_not_available():

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from pathfleet.core.doctor.problems.outputs import Problem
-from pathfleet.core.text.words import count, listed
+from pathfleet.core.text.words import and_more, count, listed
 from pathfleet.features.failover.core.evidence import pause_text
 from pathfleet.features.history.core.words import moment
 from pathfleet.features.review.core import past_sections as past
@@ -27,7 +27,7 @@ def outline(report: SanReport, most: int, *, is_brief: bool = False) -> Outline:
     sections = {
         "Coverage": _coverage(report),
         "Not redundant now": _redundancy(report.redundancy),
-        "Failover": _failovers(report),
+        "Failover": _failovers(report, is_brief=is_brief),
         "Availability": past.availability(report, most),
         "Incidents": past.incidents(report, is_brief=is_brief),
         "Getting worse": past.worse(report, most),
@@ -91,7 +91,7 @@ def _redundancy(redundancy: Redundancy) -> Iterator[Block | Detail]:
         yield f"Cannot tell what {listed(doubt.nodes)} would lose at a reboot: {doubt.reason}."
 
 
-def _failovers(report: SanReport) -> Iterator[Block | Detail]:
+def _failovers(report: SanReport, *, is_brief: bool) -> Iterator[Block | Detail]:
     if report.failovers is None:
         yield f"Cannot tell: {report.unread.get('failovers', 'the agent is too old')}"
         return
@@ -100,7 +100,9 @@ def _failovers(report: SanReport) -> Iterator[Block | Detail]:
         kind = "planned" if failover.planned else "unplanned"
         failed = "some" if failover.io_failed else "none"
         rows.append((failover.title, f"{moment(failover.start)}, {kind}", pause_text(failover), failed))
-    yield Table(("Component", "Last down", "Longest pause", "Failed I/O"), rows)
+    yield Detail(Table(("Component", "Last down", "Longest pause", "Failed I/O"), rows))
+    if is_brief:
+        yield from _brief_failovers(rows)
     never_tested = report.failovers.never_tested.values()
     if rows:
         yield Detail(_METHOD)
@@ -110,6 +112,18 @@ def _failovers(report: SanReport) -> Iterator[Block | Detail]:
         yield "No port, switch or controller is known."
     if len(never_tested) > _NAMED:
         yield Detail(Table(("Never tested",), [(title,) for title in never_tested]))
+
+
+def _brief_failovers(rows: Sequence[tuple[str, str, str, str]]) -> Iterator[str]:
+    """Yield one sentence for the components with the same figures, such as a switch and its ports."""
+    titles_by_figures = defaultdict[str, list[str]](list)
+    for title, when, pause, failed in rows:
+        titles_by_figures[f"down {when}. Pause: {pause}. Failed I/O: {failed}."].append(title)
+    groups = [*titles_by_figures.items()]
+    for figures, (title, *others) in groups[:_NAMED]:
+        yield f"{title}{and_more(len(others))}: {figures}"
+    if left_out := sum(len(titles) for _, titles in groups[_NAMED:]):
+        yield f"and {left_out:,} more, which the report has in HTML and JSON"
 
 
 def _open(items: OpenItems) -> Iterator[Block]:
