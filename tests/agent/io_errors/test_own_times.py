@@ -87,11 +87,22 @@ def test_a_user_has_the_times_of_its_own_failures(steps, expected):
     assert all(failure.is_recent and not failure.is_accepted for failure in failures)
 
 
+@table(
+    ("steps", "start"),
+    {
+        "a further failure": ("loss:old wait loss:old", 0),
+        "one after an acknowledgment": ("loss:old accept loss:old", 200),
+        "acknowledged errors go on": ("full:old accept full:old", 0),
+    },
+)
+def test_only_a_failure_that_replaces_an_acknowledged_one_gets_a_new_id(steps, start):
+    (incident,) = examined(a=steps).io_incidents
+    assert [series.start - START for series in incident.failure_series] == [start]
+
+
 @pytest.mark.parametrize("action", ["loss", "full"])
 def test_the_error_leaves_out_what_is_acknowledged_on_another_node(action):
-    cluster = examined(a=f"{action}:old accept", b=f"wait wait wait {action}:new")
+    cluster = examined(a=f"{action}:old accept", b=f"wait {action}:new")
     (problem,) = (problem for problem in problems(cluster) if problem.code == "io-failed")
-    (alone,) = (
-        problem for problem in problems(examined(b=f"wait wait wait {action}:new")) if problem.code == "io-failed"
-    )
+    (alone,) = (problem for problem in problems(examined(b=f"wait {action}:new")) if problem.code == "io-failed")
     assert (problem.title, problem.seen) == (alone.title, alone.seen)

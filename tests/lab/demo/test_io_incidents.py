@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from pathfleet import member
+from pathfleet.core.doctor.problems.short_ids import short_id_of
 from tests.truth.admin import FC, rehearse, site
 from tests.truth.receivers import PAGER, Receivers, accept_any_url, add_pager
 
@@ -84,6 +85,8 @@ def test_each_incident_has_its_own_acknowledgment():
         assert [full["id"]] == alone["incidents"]
 
         preview = (await admin.types(f"accept {alone['short-id']} --acknowledge --dry-run")).out
+        assert preview.count("It covers the I/O errors") == 1
+        preview = (await admin.types(f"accept {short_id_of(ALL)} --acknowledge --dry-run")).out
         assert preview.count("It covers the I/O errors") == 2
         for command, expected in (
             (f"{full['short-id']} --acknowledge", [True, False]),

@@ -15,7 +15,13 @@ from msgspec.structs import replace
 from pathfleet.agent.io_errors.failure_users import FailureUsers
 from pathfleet.agent.io_errors.recent_failure import RecentFailure
 from pathfleet.agent.io_errors.unchecked_users import UncheckedUsers
-from pathfleet.core.doctor.io_errors.reasons import LOST_PATHS, arrays_by_lun, reason_of, reasons_of
+from pathfleet.core.doctor.io_errors.reasons import (
+    LOSS_PAUSE_SECONDS,
+    LOST_PATHS,
+    arrays_by_lun,
+    reason_of,
+    reasons_of,
+)
 from pathfleet.core.doctor.io_errors.unchecked_users import identity, is_covered, node_mark, series_mark
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.logs.failure import failure_of
@@ -132,7 +138,10 @@ class AllSeries:
         for luns in luns_by_array.values():
             users = tuple(replace(user, luns=user.luns & luns) for user in loss.users if user.luns & luns)
             share = replace(loss, users=users)
-            self._series_for(share, LOST_PATHS, arrays).recent.add(share, now)
+            series = self._series_for(share, LOST_PATHS, arrays)
+            before = series.recent.value
+            series.recent.add(share, now)
+            self._date_if_reset(series, before)
         self.whole.recent.add(loss, now)
 
     def add_errors(self, hits: Sequence[Hit], snapshot: NodeReading, now: int) -> None:
@@ -149,9 +158,17 @@ class AllSeries:
             share = failure_of(own_hits)
             series = self._series_for(share, reason, arrays)
             serial = series.serial
+            before = series.recent.value
             series.recent.add_errors(share, now)
+            self._date_if_reset(series, before)
             is_news |= series.serial != serial
         self.whole.recent.add_errors(failure_of(hits), now, is_news=is_news)
+
+    def _date_if_reset(self, series: FailureSeries, before: FailedIo | None) -> None:
+        """Begin a series again if a further failure has replaced its acknowledged one, so that it gets a new id."""
+        after = series.recent.value
+        if before and after and after.start > before.end:
+            series.began = self._unused_time(after.start)
 
     def last_with(self, luns: Collection[str]) -> FailureSeries | None:
         """Return the newest series with a recent failure of one of these LUNs."""
@@ -172,8 +189,10 @@ class AllSeries:
             if not series.recent.value:  # a user needs one check, however often the same has happened to it
                 series.unchecked.drop(failure.users)
         self._drop_ended()
-        if going_on := [series for series in (*alike, *unexplained) if series.recent.value]:
-            return going_on[0]
+        for series in (*alike, *unexplained):
+            recent = series.recent.value
+            if recent and not (reason == LOST_PATHS and _is_other_loss(recent, failure)):
+                return series
         if len(self.apart) < _MOST_SERIES:
             self.apart.append(FailureSeries(SavedSeries(self._unused_time(failure.start)), self._users))
         return self.apart[-1]
@@ -242,3 +261,8 @@ class AllSeries:
         # the whole does not notice the acknowledgment of a single series
         apart = {identity(user) for series in self.apart for user in series.unchecked.users}
         self.whole.unchecked.drop([user for user in self.whole.unchecked.users if identity(user) not in apart])
+
+
+def _is_other_loss(recent: FailedIo, loss: FailedIo) -> bool:
+    """Return whether a loss of paths is later and has other LUNs, so that it probably has another cause."""
+    return loss.start > recent.latest + LOSS_PAUSE_SECONDS and loss.luns != recent.luns

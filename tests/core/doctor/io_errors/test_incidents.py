@@ -64,6 +64,15 @@ def test_an_unmapped_lun_and_its_lost_paths_are_one_incident():
     assert len(failed_io(cluster(LOST, failure("gold", "lun-unmapped")))) == 1
 
 
+def test_losses_of_paths_at_different_times_are_two_incidents():
+    assert len(failed_io(cluster(LOST, failure("gold", ago=420)))) == 2
+
+
+def test_a_short_id_belongs_to_one_failure_whatever_the_number_of_others():
+    (full,), (lost,) = failed_io(cluster(FULL)), failed_io(cluster(LOST))
+    assert [problem.short_id for problem in failed_io(cluster(BOTH))] == [lost.short_id, full.short_id]
+
+
 def test_the_alert_has_the_open_errors_with_the_newest_first():
     examined = cluster(BOTH, failure("logs", "write-protected", ago=2000))
     lost, full, warning = failed_io(examined)

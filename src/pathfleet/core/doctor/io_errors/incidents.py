@@ -13,7 +13,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.io_errors.reasons import reasons_of
+from pathfleet.core.doctor.io_errors.reasons import LOSS_PAUSE_SECONDS, LOST_PATHS, reasons_of
 from pathfleet.core.doctor.io_errors.unchecked_users import RunningGuests, node_mark, series_mark
 from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.matrix.column import Column
@@ -117,7 +117,9 @@ def _grouped(all_series: Iterable[NodeSeries], lun_arrays: _LunArrays, now: int)
     explained = []
     unexplained = []
     for (reasons, _), similar in alike.items():
-        if reasons:
+        if reasons == {LOST_PATHS}:
+            explained += _at_one_time(similar, now, LOSS_PAUSE_SECONDS)
+        elif reasons:
             explained += _at_one_time(similar, now)
         else:
             unexplained += _at_one_time(similar, now)
@@ -130,13 +132,15 @@ def _grouped(all_series: Iterable[NodeSeries], lun_arrays: _LunArrays, now: int)
     return explained + alone
 
 
-def _at_one_time(all_series: Iterable[NodeSeries], now: int) -> list[list[NodeSeries]]:
+def _at_one_time(
+    all_series: Iterable[NodeSeries], now: int, pause_seconds: int = _PAUSE_SECONDS
+) -> list[list[NodeSeries]]:
     """Return the series in groups without a long pause, the oldest first."""
     groups: list[list[NodeSeries]] = []
     last_end = 0
     for series in sorted(all_series, key=lambda series: series.span(now)):
         start, end = series.span(now)
-        if not groups or start > last_end + _PAUSE_SECONDS:
+        if not groups or start > last_end + pause_seconds:
             groups.append([])
         groups[-1].append(series)
         last_end = max(last_end, end)
@@ -160,11 +164,16 @@ def _arrays(group: Iterable[NodeSeries], lun_arrays: _LunArrays) -> dict[str, st
 
 
 def _incident(group: Sequence[NodeSeries], lun_arrays: _LunArrays) -> Incident:
-    """Return an incident. Its id has the minute of its start, and a checksum of its reasons and arrays."""
     reasons = frozenset[str]().union(*(reasons_of(series.value) for series in group))
     arrays = _arrays(group, lun_arrays)
-    start = utc(min(series.start for series in group))
-    checksum = zlib.crc32(" ".join((*sorted(reasons), *arrays)).encode(errors="replace"))
+    first = min(group, key=lambda series: (not reasons_of(series.value), series.start))
     places = {node: place for place, node in enumerate(in_order({series.node for series in group}))}
     by_node = sorted(group, key=lambda series: places[series.node])
-    return Incident(f"{IO_FAILED}:{start:%Y%m%d-%H%M}-{checksum:08x}", tuple(by_node), reasons, arrays)
+    return Incident(id_from(first, lun_arrays), tuple(by_node), reasons, arrays)
+
+
+def id_from(first: NodeSeries, lun_arrays: _LunArrays) -> str:
+    """Return the id of an incident with this first series: its minute, and a checksum of its reasons and arrays."""
+    words = (*sorted(reasons_of(first.value)), *_arrays([first], lun_arrays))
+    checksum = zlib.crc32(" ".join(words).encode(errors="replace"))
+    return f"{IO_FAILED}:{utc(first.start):%Y%m%d-%H%M}-{checksum:08x}"

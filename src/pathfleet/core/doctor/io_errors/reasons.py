@@ -14,6 +14,8 @@ from pathfleet.core.report.node_reading import NodeReading
 
 #: The one reason that is no kind of message.
 LOST_PATHS: Final = "lost-paths"
+#: Losses of paths with a longer pause between them can have different causes. The clocks of nodes differ by less.
+LOSS_PAUSE_SECONDS: Final = 120
 
 
 def reason_of(answer: Event) -> str:
