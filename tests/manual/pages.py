@@ -19,10 +19,11 @@ PROGRAM = re.compile(
     r"\s*(?:(?:\w+=\S*|if|then|else|while|until|do|!|\{|time|watch|uv run|sudo(?: -u \S+)?|ssh(?: -\w)* \S+) +)*"
     r"(?:\S*bin/)?pathfleet(?!\S)"
 )
-#: What differs between two runs: times, ages, digests, ports, and the rates of `top`.
+#: What differs between two runs: times, zones, ages, digests, the ids of incidents, ports, and the rates of `top`.
 VARYING = re.compile(
     r"\d{4}-\d\d-\d\d|\b\d\d:\d\d(:\d\d)?|((?<=, )|(?<=for )|(?<=  ))\d+ (s|min)\b|\b[\d.]+ ms\b"
     r"|\b[0-9a-f]{40}\b|(?<=127\.0\.0\.1:)\d+|(?<=  )\d+( +\d+\.\d+){3,4}|\d+ %, [\d,]+ IOPS, \d+(?=\sMB/s)"
+    r"|(?<=:\d\d )[A-Z]{3,4}(?=  )|(?<=\d[a-z]-)[0-9a-f]{8}\b"
 )
 
 

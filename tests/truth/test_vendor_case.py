@@ -132,9 +132,9 @@ def test_an_array_has_the_outage_that_switches_caused_but_not_the_blame():
         file = admin.directory / "case.tar.gz"
         await admin.types(f"report {array} --since 200s --save {file}", code=None)
         summary = texts_in(file)["summary.txt"]
-        assert re.search(r"link is down \(not attributed to the array\)\n.*no path: 3 LUNs on pve1\n", summary), (
-            summary
-        )
+        assert re.search(
+            r"link is down \(not attributed to the array\)\n(.*I/O to .*\n)*.*no path: 3 LUNs on pve1\n", summary
+        ), summary
         past = (await admin.reads(f"report {array}"))["past"]
         assert ([incident["severity"] for incident in past["incidents"]], past["elsewhere"]) == (["error"], 1)
         assert "Not attributed to the array" in (await admin.types(f"report {array}")).out
@@ -143,3 +143,21 @@ def test_an_array_has_the_outage_that_switches_caused_but_not_the_blame():
         assert (await admin.reads(f"history --outages --cause {array}"))["outages"] == []
 
     rehearse(site(hosts=2) + SECOND.format(FC).replace("in-use = false", ""), work)
+
+
+@pytest.mark.long
+def test_a_case_has_a_lun_that_was_retired_today():
+    async def work(admin):
+        array = await array_of(admin, "vm1")
+        await asyncio.sleep(70)
+        await admin.breaks("spare", "unmap", wait=60)
+        with admin.hurrying():
+            await admin.types(f"storage retire {admin.wwid('spare')} --yes", code=None)
+        for node in ("pve1", "pve2"):
+            admin.deletes(node, lambda path: path.lun.lun.name == "spare")
+        await asyncio.sleep(120)
+        file = admin.directory / "case.tar.gz"
+        await admin.types(f"report {array} --since 1h --save {file}", code=None)
+        assert "is not presented to any node" in texts_in(file)["summary.txt"]
+
+    rehearse(site(hosts=2), work)

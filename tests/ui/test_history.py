@@ -220,6 +220,8 @@ async def test_it_opens_on_the_latest_incident_and_copies_its_report(morning, pa
     report = await page.evaluate("navigator.clipboard.readText()")
     for text in ("23:48:00", "VM 115 (ci) on pve3", "Not delivered: mail", "in use failed", "Switch san-a is down"):
         assert text in report
+    assert re.match(r"Incident · \w+-[0-9a-f]{8} · ", report)
+    assert report.count("VM 115 (ci)") == 1
     await picture(page, "history-latest")
     await page.evaluate("delete Navigator.prototype.clipboard")
     await page.get_by_role("button", name="Copy report").press("Enter")

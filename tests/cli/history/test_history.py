@@ -53,7 +53,7 @@ async def cluster() -> AsyncIterator[Site]:
 
 
 async def test_a_repeated_change_is_one_line_with_its_number(cluster: Site) -> None:
-    lines = [line for line in (await ask(cluster, "--changes")).out.splitlines() if line.split()[2] != "problem"]
+    lines = [line for line in (await ask(cluster, "--changes")).out.splitlines() if line.split()[3] != "problem"]
     assert "recording starts" in lines[-3]
     assert "2 LUNs on b  degraded -> optimal  4 of 4 paths" in lines[-2]
     assert "2 LUNs on b  optimal -> degraded  2 of 4 paths  (2 times since " in lines[-1]
@@ -191,4 +191,6 @@ async def test_a_main_fault_that_began_later_than_its_incident_has_its_own_time(
     body = msgspec.json.encode({"data": {"since": 1, "until": 9000, "outages": faults, "incidents": incidents}})
     async with answering(tmp_path / "api", body):
         ran = await run_beside("history", "--outages", api_socket=str(tmp_path / "api"))
-    assert f"Port b is down at {time.strftime('%T', time.localtime(3700))}, in an incident of 61 min" in ran.out
+    assert f"Port b is down at {time.strftime('%T', time.localtime(3700))}, for 61 s" in ran.out
+    assert "for 61 s in an incident of 61 min" in ran.out
+    assert f"{time.strftime('%T %Z', time.localtime(100))}  {incidents[0].incident_id}  " in ran.out

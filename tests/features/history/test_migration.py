@@ -82,6 +82,7 @@ def answers_of_0_7(db):
     """Return them with the only change since: these clusters have no notification target, and that reason is first."""
     entries, *ranges = answers(db, old)
     for outage in (outage for found in ranges for outage in found["outages"]):
+        outage["problem-ids"] = []  # a later field
         if outage["no-alert-reason"] == "acknowledged":
             outage["no-alert-reason"] = "no-route"
     return [entries, *ranges]

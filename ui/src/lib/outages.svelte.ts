@@ -71,6 +71,24 @@ export const guestsOf = (harm: Harm) =>
 export const length = (start: number, end: number | null, skipped = 0) =>
   end === null ? t.lasts(age(Math.max(Date.now() / 1000 - start - skipped, 0))) : duration(end - start - skipped);
 
+/** Return the times of the fault that gives an incident its title, and those of the whole if these differ. */
+export function headlineTimes(
+  { start, end, skipped = 0, at, "fault-seconds": seconds }: Incident,
+  dated: (time: number) => string,
+): string {
+  const whole = length(start, end, skipped);
+  const isShorter = seconds != null && (end === null || end - start - skipped - seconds > SKEW_SECONDS);
+  if (!isShorter && at - start <= SKEW_SECONDS) return `${dated(start)} · ${whole}`;
+  return `${dated(at)} · ${length(at, seconds == null ? null : at + seconds)} · ${t.inIncident(whole)}`;
+}
+
+export const outageText = ({ texts, start, end }: Schema["GuestOutage"]) =>
+  `${texts.join(", ")} · ${exactly(start)} · ${length(start, end)}`;
+
+/** Whether the outages of an incident's guests have the guests and times of a fault's harm, so that it need not repeat them. */
+export const isInOutages = (harm: Schema["PastHarm"], incident: Incident) =>
+  harm.guests.length > 0 && (incident["guest-outages"] ?? []).some(({ kinds }) => kinds.includes(harm.kind));
+
 /** Return a line for each time that some nodes or guests had the harm of a fault. Only several lines name them. */
 export function intervalTexts({ start, end, intervals = [] }: Schema["PastHarm"]): string[] {
   const all = intervals.flatMap((part) => part.spans.map(([start, end]) => ({ ...part, start, end })));

@@ -211,8 +211,8 @@ export const texts = {
     others: (count: number) => `${counted(count, "more guest")} affected`,
     lunNames: (names: readonly string[], count: number) =>
       `${count === 1 ? "LUN" : "LUNs"} ${names.join(", ")}${count > names.length ? ` and ${count - names.length} more` : ""}`,
-    acted: (action: "acknowledged" | "muted" | "decommissioned", author?: string | null, reason?: string) =>
-      `${{ acknowledged: "Acknowledged", muted: "Muted", decommissioned: "Decommissioned" }[action]}${author ? ` by ${author}` : ""}${reason ? `: ${reason}` : ""}`,
+    acted: (action: "acknowledged" | "muted" | "decommissioned" | "withdrawn" | "unmuted", author?: string | null, reason?: string) =>
+      `${{ acknowledged: "Acknowledged", muted: "Muted", decommissioned: "Decommissioned", withdrawn: "Acknowledgment withdrawn", unmuted: "Unmuted" }[action]}${author ? ` by ${author}` : ""}${reason ? `: ${reason}` : ""}`,
     upTo: (time: string) => `up to ${time}`,
     between: (shortest: string, longest: string) => `${shortest} to ${longest}`,
     guestCount: (count: number) => counted(count, "guest"),
@@ -242,7 +242,9 @@ export const texts = {
     },
     rebooted: (nodes: readonly string[]) => `${nodes.join(", ")} rebooted`,
     route: (route: string, targets: readonly string[] = []) => (targets.length ? `${route} (${targets.join(", ")})` : route),
-    facts: { start: "Began", end: "Ended", length: "Duration", nodes: "Nodes", drops: "Single drops" },
+    withoutIo: "Guests without I/O",
+    inIncident: (times: string) => `in an incident of ${times}`,
+    facts: { id: "ID", start: "Began", end: "Ended", length: "Duration", nodes: "Nodes", drops: "Single drops" },
     endUnseen: "Unknown, last seen",
     inGap: "A part of this time was not recorded.",
     harm: "Impact",

@@ -14,8 +14,8 @@ from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.text import typed_names
 from pathfleet.errors import NotFound
 
-#: A short id, or a full id of a problem that is no code.
-_ID = re.compile(r"[a-z][0-9][a-z][a-z0-9]*|store|.+:.+", re.IGNORECASE)
+#: A short id, the id of an incident, or a full id of a problem that is no code.
+_ID = re.compile(r"[a-z][0-9][a-z][a-z0-9-]*|store|.+:.+", re.IGNORECASE)
 
 
 @click.command("explain", hidden=True)

@@ -27,7 +27,7 @@ def short_lines(past: Outages, events: Iterable[Row], *, is_narrow: bool) -> Ite
         past, [(incident.start, [*rows.short_row(incident, past)]) for incident in shown], events
     )
     if old:
-        ids = listed(incident.short_id for incident in old)
+        ids = listed(incident.incident_id for incident in old)
         yield [(f"{count(len(old), 'older warning')} lasted all this time: {ids}", "dim")]
     yield [(_totals(shown, past), "bold")]
 
@@ -65,7 +65,7 @@ def _is_old_warning(incident: Incident, past: Outages) -> bool:
 
 
 def _totals(incidents: Sequence[Incident], past: Outages) -> str:
-    """Return a text such as `3 incidents since 2027-01-04 15:00:00: 1 error, 2 warnings; errors hit VM 102 (mail)`."""
+    """Return a text such as `3 incidents since 2027-01-04 15:00:00 UTC: 1 error, 2 warnings; outages hit …`."""
     since = f"since {timestamp(past.since)}"
     if not incidents:
         totals = [f"no incident was recorded {since}"]

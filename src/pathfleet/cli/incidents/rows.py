@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Iterator
 from typing import Final
 
@@ -24,8 +23,8 @@ _SEARCH_SECONDS: Final = 10.0
 
 
 def timestamp(seconds: int) -> str:
-    """Return a local time to the second."""
-    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(seconds))
+    """Return a local time to the second, with its zone."""
+    return words.moment(seconds, "%F %T %Z")
 
 
 def row(incident: Incident, past: Outages | None = None) -> Iterator[Line]:
@@ -53,7 +52,7 @@ def _members(incident: Incident, past: Outages) -> list[Outage]:
 
 
 def _head(incident: Incident, title: str) -> Line:
-    return [(f"{timestamp(incident.start)}  ", ""), (f"{incident.short_id}  ", "bold"), (title, "")]
+    return [(f"{timestamp(incident.start)}  ", ""), (f"{incident.incident_id}  ", "bold"), (title, "")]
 
 
 def _action_notes(incident: Incident) -> list[tuple[str, str]]:

@@ -32,6 +32,7 @@ R = TypeVar("R")
 
 _DIRECTORY: Final = "pathfleet-case"
 _HISTORY_SECONDS: Final = 60.0
+_ALL: Final = "10000"
 
 
 def save(current: Settings, component: str, since: int, until: int, file: Path) -> bool:
@@ -61,7 +62,7 @@ def save(current: Settings, component: str, since: int, until: int, file: Path) 
 def _past(current: Settings, component: str, since: int, until: int) -> Outages:
     """Return the faults of a component and its parts, with all outages of an array's LUNs, or why they are unknown."""
     client = Client(current.api_socket_file, deadline_seconds=_HISTORY_SECONDS)
-    query = {"cause": component, "since": str(since), "until": str(until), "elsewhere": "1"}
+    query = {"cause": component, "since": str(since), "until": str(until), "elsewhere": "1", "named": _ALL}
     try:
         past = client.get(("cluster", "multipath", "history", "outages"), Outages, query)
     except PathfleetError as error:

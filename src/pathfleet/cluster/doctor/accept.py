@@ -25,7 +25,7 @@ from pathfleet.core.alerts.overview import without_problem
 from pathfleet.core.alerts.state import OVER_SECONDS
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import Action, How, Plan
-from pathfleet.core.doctor.actions import NAMES_KEPT, AdminAction
+from pathfleet.core.doctor.actions import NAMES_KEPT, AdminAction, Verb
 from pathfleet.core.doctor.baseline_plan import FOLLOWS
 from pathfleet.core.doctor.diagnosis import failed_io_named, named
 from pathfleet.core.doctor.io_errors.acknowledging import unacknowledged
@@ -205,17 +205,21 @@ class Acceptor:
 
     async def _as_action(self, plan: Plan, reason: str | None) -> AdminAction:
         """Return what the history keeps of a plan that is carried out now."""
-        problem, now = plan.problem, int(time.time())
+        action = await self._action_about(plan.problem, "acknowledged" if plan.mute else "decommissioned")
+        own_reason = _reason(reason) if reason and reason.strip() else ""
+        until = plan.mute.until if plan.mute and plan.mute.until != FOREVER else None
+        return replace(action, reason=own_reason, until=until)
+
+    async def _action_about(self, problem: Problem, verb: Verb) -> AdminAction:
+        """Return an action of this moment, with what tells the faults of a problem from others."""
+        now = int(time.time())
         since = None
         if problem.code == IO_FAILED:
             incidents = (await self._look()).view.examined(now).incidents_of(problem)
             since = min((series.start for incident in incidents for series in incident.failure_series), default=now)
-        action = AdminAction(now, "acknowledged" if plan.mute else "decommissioned", problem.id, since=since)
-        own_reason = _reason(reason) if reason and reason.strip() else ""
-        until = plan.mute.until if plan.mute and plan.mute.until != FOREVER else None
         nodes = problem.nodes if len(problem.nodes) <= NAMES_KEPT else ()
         luns = problem.luns if len(problem.luns) <= NAMES_KEPT and not problem.cause else ()
-        return replace(action, reason=own_reason, until=until, nodes=nodes, luns=luns)
+        return AdminAction(now, verb, problem.id, since=since, nodes=nodes, luns=luns)
 
     async def _clear_outage(self, problem: Problem, reason: str) -> None:
         """Store that the cause of the outage during a maintenance window is gone."""
@@ -266,6 +270,7 @@ class Acceptor:
         if not _may_undo(found, consent):
             return found
         await self.undo(problem)
+        await actions.add(self._store, await self._action_about(problem, "withdrawn"))
         return replace(found, done=True)
 
     async def _unmute(self, name: str, consent: Consent) -> Acceptance | None:
@@ -292,6 +297,7 @@ class Acceptor:
         if not _may_undo(result, consent):
             return result
         await mute_file.change_mutes(self._store, int(time.time()), lambda known: filter(None, map(withdrawn, known)))
+        await actions.add(self._store, AdminAction(int(time.time()), "withdrawn", origin))
         return replace(result, done=True)
 
     async def _count_losses(self, name: str, consent: Consent) -> Acceptance | None:

@@ -6,7 +6,9 @@ import time
 from collections.abc import Callable, Iterable
 
 from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.doctor import actions
 from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import typed_names
@@ -52,6 +54,7 @@ async def unmute(store: Store, code: str, subject: str | None, consent: Consent)
     if consent.allows(plan):
         key = (mutes.mute_code(code), subject)
         await change_mutes(store, int(time.time()), lambda known: (each for each in known if each.key != key))
+        await actions.add(store, AdminAction(int(time.time()), "unmuted", mutes.finding_of(code), subject=subject))
 
 
 def mute_text(code: str, subject: str | None) -> str:

@@ -109,7 +109,7 @@ async def _of_line(service: Service, logged: LoggedAt, lun: str | None, now: int
     since, until = logged.time - _RETURN_SECONDS, logged.time + SKEW_SECONDS
     if since > now:
         return Outages(since, until, gaps=((since, until),))
-    wanted = Wanted(since, min(until, now), logged.node, lun, errors_since=reading.errors_since(service.live))
+    wanted = Wanted(since, min(until, now), logged.node, lun, errors_since=await reading.errors_since(service))
     return await reading.around(service, await recorder_of(service).outages(wanted), now)
 
 

@@ -146,7 +146,7 @@ def _scope(live: Live, typed: str, recorded: RecordedNames) -> Scope:
 
 
 async def _incidents(service: Service, scope: Scope, since: int, until: int, now: int) -> PastIncidents:
-    wanted = Wanted(since, until, scope.whole_node, limit=ALL, errors_since=errors_since(service.live))
+    wanted = Wanted(since, until, scope.whole_node, limit=ALL, errors_since=await errors_since(service))
     if scope.component and not scope.whole_node:
         wanted = replace(wanted, any_of=scope.component.names, array_luns=scope.component.luns, with_elsewhere=True)
     found = await recorder_of(service).outages(wanted)

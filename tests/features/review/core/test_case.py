@@ -3,6 +3,7 @@
 from msgspec.structs import replace
 
 from pathfleet.features.history.core.document import Outages
+from pathfleet.features.history.core.incidents.summary import incidents_of
 from pathfleet.features.review.core.case import Case, NodeEvidence, files, gaps, nodes_of
 from pathfleet.features.review.core.scope import Scope
 from tests.core.fabric.reports import NOW
@@ -51,13 +52,22 @@ def test_which_nodes_are_asked(part, nodes):
 def test_the_summary_has_the_faults_in_order_and_the_luns_and_ports_but_no_guests():
     view = site()
     faults = fault("later-fault", NOW - 50, None), fault("earlier-fault", NOW - 900, NOW - 800, "no-path")
-    about_array = case(replace(WEEK, outages=faults), [view.fabric.parts["array:array"]], n1=NodeEvidence())
+    past = replace(WEEK, outages=faults, incidents=incidents_of(faults, (), 3, NOW))
+    about_array = case(past, [view.fabric.parts["array:array"]], n1=NodeEvidence())
 
     summary = files(about_array, view, NOW)["summary.txt"]
 
     assert summary.index("earlier-fault") < summary.index("later-fault")
     assert [name for name in (DB, WEB, "array-a1", "array-b2") if name not in summary] == []
     assert "VM 10" not in summary
+
+
+def test_an_outage_that_two_faults_recorded_stands_once():
+    faults = fault("switch:A/1", 100, 240, lost=(200, 238)), fault("host-port:1", 199, 241, lost=(199, 240))
+    past = replace(WEEK, outages=faults, incidents=incidents_of(faults, (), 3, NOW))
+    summary = files(case(past), site(), NOW)["summary.txt"]
+    (line,) = (line for line in summary.splitlines() if "no path" in line)
+    assert line.strip().startswith("1970-01-01 00:03:19 to 1970-01-01 00:04:00  no path: ")
 
 
 @table(

@@ -4,12 +4,12 @@
   import LogEvents from "../../components/LogEvents.svelte";
   import Section from "../../components/Section.svelte";
   import { range } from "../../lib/format";
-  import { exactly, length, type Outage, type Outages } from "../../lib/outages.svelte";
+  import { exactly, type Incident, isInOutages, length, type Outage, type Outages } from "../../lib/outages.svelte";
   import { texts } from "../../lib/texts";
   import Harm from "./Harm.svelte";
   import { ending } from "./model";
 
-  let { fault, found }: { fault: Outage; found: Outages } = $props();
+  let { fault, incident, found }: { fault: Outage; incident: Incident; found: Outages } = $props();
   const t = texts.history;
   const { start, end, harm, "no-alert-reason": reason, "alert-delay": delay } = $derived(fault);
 </script>
@@ -23,7 +23,9 @@
       [t.facts.nodes, range(fault.nodes)],
     ]}
   />
-  {#each harm ?? [] as part (part.kind)}<Harm harm={part} names={found.names} />{:else}<p class="dim">
+  {#each harm ?? [] as part (part.kind)}<Harm harm={part} names={found.names} isListed={isInOutages(part, incident)} />{:else}<p
+      class="dim"
+    >
       {t.harm}: {harm ? t.harmless : t.notRecorded}
     </p>{/each}
   {#if fault["guests-unknown"].length}

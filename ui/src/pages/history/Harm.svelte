@@ -6,11 +6,12 @@
   import { texts } from "../../lib/texts";
   import { address } from "./model";
 
-  let { harm, names }: { harm: Schema["PastHarm"]; names: Record<string, string> } = $props();
+  /** `isListed`: the outages of its guests stand elsewhere on the page. */
+  let { harm, names, isListed }: { harm: Schema["PastHarm"]; names: Record<string, string>; isListed: boolean } = $props();
   const t = texts.history;
   const OPEN_UP_TO = 12;
   const guests = $derived(sharing(harm.guests.map(([name, node]) => [node, name])));
-  const times = $derived(intervalTexts(harm));
+  const times = $derived(isListed ? [] : intervalTexts(harm));
   const isFew = $derived(harm["guest-count"] <= OPEN_UP_TO);
 </script>
 
@@ -18,7 +19,7 @@
   <p><strong>{t.on(harm.text, harm.nodes)}</strong></p>
   {#each times.slice(0, OPEN_UP_TO) as text, place (place)}<p class="dim number">{text}</p>{/each}
   {#if times.length > OPEN_UP_TO}<p class="dim">{texts.table.shown(OPEN_UP_TO, times.length)}</p>{/if}
-  {#if guests.size}
+  {#if guests.size && !isListed}
     <details open={isFew}>
       <summary>{t.guestCount(harm["guest-count"])}</summary>
       <ul>

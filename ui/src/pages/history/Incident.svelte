@@ -3,7 +3,7 @@
   import type { ComponentProps } from "svelte";
   import Glyph from "../../components/Glyph.svelte";
   import IncidentHarm from "../../components/IncidentHarm.svelte";
-  import { faultsOf, type Incident, length, selection, sortOf, when } from "../../lib/outages.svelte";
+  import { faultsOf, headlineTimes, type Incident, length, selection, sortOf, when } from "../../lib/outages.svelte";
   import { route } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
   import Actions from "./Actions.svelte";
@@ -17,11 +17,7 @@
   const { found, chosen } = $derived(axis);
   const faults = $derived(faultsOf(incident, found));
   const others = $derived(incident["other-titles"]);
-  const times = $derived([
-    when(incident.start),
-    length(incident.start, incident.end, incident.skipped),
-    incident.drops.length && t.drops(incident.drops.length),
-  ]);
+  const times = $derived([headlineTimes(incident, when), incident.drops.length && t.drops(incident.drops.length)]);
 </script>
 
 <tr class={{ chosen: incident === chosen }} onclick={() => route.set({ outage: undefined, ...selection(incident) })}>

@@ -5,7 +5,7 @@
   import IncidentHarm from "../../components/IncidentHarm.svelte";
   import Panel from "../../components/Panel.svelte";
   import Section from "../../components/Section.svelte";
-  import { exactly, type Incident, length, type Outage, type Outages, selection, when } from "../../lib/outages.svelte";
+  import { type Incident, length, type Outage, type Outages, selection, when, withZone } from "../../lib/outages.svelte";
   import type { Answered } from "../../lib/question.svelte";
   import { type Problem, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -13,6 +13,7 @@
   import CopyReport from "./CopyReport.svelte";
   import Current from "./Current.svelte";
   import Fault from "./Fault.svelte";
+  import GuestOutages from "./GuestOutages.svelte";
   import { address } from "./model";
   import { overlap, withMargin } from "./range";
 
@@ -57,7 +58,8 @@
     {#if end === null || current.length}<Section title={t.now} level={3}><Current problems={current} /></Section>{/if}
     <Facts
       facts={[
-        [t.facts.start, exactly(start)],
+        [t.facts.id, incident["incident-id"] ?? ""],
+        [t.facts.start, withZone(start)],
         [t.facts.length, length(start, end, incident.skipped)],
         [t.facts.drops, incident.drops.length ? `${incident.drops.length}` : ""],
       ]}
@@ -67,7 +69,8 @@
       <CopyReport {incident} />
     </div>
     {#if whole.gaps.some(([start, end]) => overlap({ start, end }, incident))}<p class="dim">{t.inGap}</p>{/if}
-    {#each faults.slice(0, FAULTS) as fault, number (number)}<Fault {fault} found={whole} />{/each}
+    <GuestOutages {incident} />
+    {#each faults.slice(0, FAULTS) as fault, number (number)}<Fault {fault} {incident} found={whole} />{/each}
     {#if faults.length > FAULTS}<p class="dim">{t.restInReport(faults.length - FAULTS)}</p>{/if}
     {#each [[t.meanwhile, meanwhile], [t.repeats, repeats]] as const as [title, linked] (title)}
       {#if linked.length}

@@ -4,7 +4,7 @@
   import Notice from "../../components/Notice.svelte";
   import Section from "../../components/Section.svelte";
   import type { Schema } from "../../lib/api";
-  import { exactly, length, selection } from "../../lib/outages.svelte";
+  import { exactly, headlineTimes, selection, withZone } from "../../lib/outages.svelte";
   import { link } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
 
@@ -20,7 +20,7 @@
       <div>
         <p>
           <a href={link(["history"], selection(incident))}>{incident.title}</a>
-          <span class="dim number">{exactly(incident.start)} · {length(incident.start, incident.end, incident.skipped)}</span>
+          <span class="dim number">{incident["incident-id"]} · {headlineTimes(incident, withZone)}</span>
         </p>
         {#if incident["remaining-title"]}<p>{texts.history.remaining(incident["remaining-title"])}</p>{/if}
         {#each incident["other-titles"].slice(0, 2) as other (other)}<p>{texts.history.also(other)}</p>{/each}

@@ -179,11 +179,14 @@ def luns_with_errors(node: str, failure: FailedIo | None, mutes: Iterable[Mute],
 
 def marked_failures(columns: Mapping[str, Column], mutes: Collection[Mute], now: float) -> dict[str, FailedIo]:
     """Return by node the failures that have `luns_with_errors`."""
+    return _by_node(marked_series(columns, mutes, now))
+
+
+def marked_series(columns: Mapping[str, Column], mutes: Collection[Mute], now: float) -> list[tuple[str, FailedIo]]:
+    """Return the series that have `luns_with_errors`, each with its node."""
     active = [mute for mute in mutes if now < mute.until]
     published = {node: column.published.failed_io for node, column in columns.items()}
-    return _by_node(
-        (node, series) for node, io in published.items() for series in _logged_series(node, io, active, now)
-    )
+    return [(node, series) for node, io in published.items() for series in _logged_series(node, io, active, now)]
 
 
 def _logged_series(node: str, whole: FailedIo | None, mutes: Collection[Mute], now: float) -> list[FailedIo]:

@@ -130,8 +130,9 @@ def open_causes(db: Connection) -> list[str]:
 def known_names(db: Connection) -> RecordedNames:
     """Return all names that a query can ask for. Causes and LUNs outlast their entries."""
     causes = (cause for (cause,) in db.execute("SELECT DISTINCT id FROM episode_1 WHERE is_cause"))
-    arrays = dict(db.execute("SELECT wwid, array FROM lun_array"))
     last = labels.find(db)
+    # the daily figures lack a LUN that was retired before the end of its first day
+    arrays = {**dict(db.execute("SELECT wwid, array FROM lun_array")), **last.arrays}
     names = frozenset((*tables.known_names(db), *causes, *arrays, *arrays.values(), *last.luns, *last.parts))
     return RecordedNames(names, arrays, last)
 

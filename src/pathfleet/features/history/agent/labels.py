@@ -11,6 +11,7 @@ from pathfleet.features.history.core.last_labels import LastLabels
 
 _LUN: Final = "lun"
 _PART: Final = "part"
+_ARRAY: Final = "array"
 
 
 def of_view(view: View) -> LastLabels:
@@ -18,7 +19,8 @@ def of_view(view: View) -> LastLabels:
     mapped = set[str]().union(*(column.maps for column in view.matrix.columns.values()))
     present = labels_of(view)
     luns = {wwid: label for wwid, label in present.luns.items() if wwid in mapped and label != wwid}
-    return LastLabels(luns, present.parts)
+    arrays = {wwid: array for wwid, (array, _) in view.fabric.lun_arrays().items()}
+    return LastLabels(luns, present.parts, arrays)
 
 
 def put(db: Connection, labels: LastLabels) -> None:
@@ -34,9 +36,9 @@ def add_missing(db: Connection, labels: LastLabels) -> None:
 def find(db: Connection) -> LastLabels:
     """Return all labels."""
     query = "SELECT id, text FROM label WHERE kind = ?"
-    return LastLabels(dict(db.execute(query, (_LUN,))), dict(db.execute(query, (_PART,))))
+    return LastLabels(*(dict(db.execute(query, (kind,))) for kind in (_LUN, _PART, _ARRAY)))
 
 
 def _rows(labels: LastLabels) -> set[tuple[str, str, str]]:
-    by_kind = {_LUN: labels.luns, _PART: labels.parts}
+    by_kind = {_LUN: labels.luns, _PART: labels.parts, _ARRAY: labels.arrays}
     return {(kind, key, text) for kind, texts in by_kind.items() for key, text in texts.items()}

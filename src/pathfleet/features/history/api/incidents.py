@@ -11,14 +11,15 @@ from msgspec.structs import replace
 from pathfleet.api.server.service import Service
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.doctor import actions as admin_actions
-from pathfleet.cluster.view.live import Live
-from pathfleet.core.doctor.rules.failed_io import marked_failures
+from pathfleet.core.doctor.actions import AdminAction
+from pathfleet.core.doctor.rules.failed_io import marked_series
 from pathfleet.errors import PathfleetError
 from pathfleet.features.history.core.document import Outage, Outages
 from pathfleet.features.history.core.faults import Wanted
 from pathfleet.features.history.core.incidents.document import TOGETHER_SECONDS, Incident
-from pathfleet.features.history.core.incidents.finding import LINK_SECONDS, with_id
+from pathfleet.features.history.core.incidents.finding import LINK_SECONDS, time_in, with_id
 from pathfleet.features.history.core.incidents.grouping import Group, grouped, key_of
+from pathfleet.features.history.core.incidents.handling import is_declared_over
 from pathfleet.features.history.core.incidents.summary import incidents_of, lacks_names
 from pathfleet.features.history.core.last_labels import with_former
 from pathfleet.features.history.service import recorder_of
@@ -29,10 +30,23 @@ ALL: Final = 10_000
 _LATEST: Final = 5
 
 
-def errors_since(live: Live) -> dict[str, int]:
-    """Return by node the start of the logged errors that `status` still marks."""
-    failures = marked_failures(live.columns, live.files.mutes, time.time()) if live.ready else {}
-    return {node: failure.start for node, failure in failures.items()}
+async def errors_since(service: Service) -> dict[str, int]:
+    """Return by node the start of the logged errors that may go on."""
+    live = service.live
+    marked = marked_series(live.columns, live.files.mutes, time.time()) if live.ready else []
+    actions = await _actions(service) if marked else ()
+    starts: dict[str, int] = {}
+    for node, series in sorted(marked, key=lambda pair: pair[1].start):
+        if not any(is_declared_over(node, series, action) for action in actions):
+            starts.setdefault(node, series.start)
+    return starts
+
+
+async def _actions(service: Service) -> tuple[AdminAction, ...]:
+    try:
+        return await admin_actions.read(service.store)
+    except PathfleetError:  # the history must work without the store
+        return ()
 
 
 async def lun_labels(service: Service, wwids: Iterable[str]) -> dict[str, str]:
@@ -67,10 +81,11 @@ async def incidents_in(service: Service, found: Outages, wanted: Wanted, now: in
 
 
 async def by_id(service: Service, text: str, at: int | None, now: int) -> Outages:
-    """Return the incidents that the id of a problem or an alert means. With a time, return only the nearest."""
+    """Return the incidents that an id means. With a time, return only the nearest."""
+    at = time_in(text) or at
     since, until = (0, now) if at is None else (max(min(at, now) - LINK_SECONDS, 0), min(at + LINK_SECONDS, now))
     candidates = await recorder_of(service).outages(
-        Wanted(since, until, limit=ALL, errors_since=errors_since(service.live))
+        Wanted(since, until, limit=ALL, errors_since=await errors_since(service))
     )
     deliveries = await alert_deliveries.read(service.store, now)
     faults = with_id(text, candidates.outages, deliveries.entries, at)
@@ -81,7 +96,7 @@ async def around(service: Service, found: Outages, now: int) -> Outages:
     """Return the whole incidents of some faults, with all their faults and guests."""
     if not found.outages:
         return found
-    wanted = Wanted(0, now, errors_since=errors_since(service.live))
+    wanted = Wanted(0, now, errors_since=await errors_since(service))
     given = found.outages
     # a long fault can bring in others that are far from the given ones
     for _ in range(2):
@@ -97,10 +112,7 @@ async def _summed_up(
     service: Service, listed: Sequence[Outage], context: Sequence[Outage], named: int, now: int
 ) -> tuple[Incident, ...]:
     """Return incidents with the labels of their LUNs, and with the actions of admins if the store has them."""
-    try:
-        actions = await admin_actions.read(service.store) if listed else ()
-    except PathfleetError:  # the history must work without the store
-        actions = ()
+    actions = await _actions(service) if listed else ()
     labels = await lun_labels(service, harmed_luns((*listed, *context)))
     return incidents_of(listed, context, named, now, labels=labels, actions=actions)
 

@@ -178,7 +178,7 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         any_of=component.names,
         limit=query.limit,
         named=query.named,
-        errors_since=errors_since(live),
+        errors_since=await errors_since(call.service),
         array_luns=component.luns,
         with_elsewhere=query.elsewhere,
     )
@@ -247,7 +247,7 @@ async def _slow_times(call: Call, wanted: Wanted) -> tuple[SlowTime, ...]:
 
 
 class IncidentsQuery(Struct, frozen=True):
-    """`id`: the short or full id of a problem or an alert. `at`: a time within 15 minutes of its fault."""
+    """`id`: that of an incident, a problem or an alert. `at`: a time within 15 minutes of its fault."""
 
     id: Annotated[str, Meta(min_length=1, max_length=1000)]
     at: Moment = None
@@ -285,9 +285,9 @@ class LastOutageQuery(Struct, frozen=True):
 )
 async def last_outage(call: Call, query: LastOutageQuery) -> LastOutage | None:
     """Return what `pathfleet status` mentions of the last 24 hours. Null does not prove that there was no outage."""
-    live = recording(call)
+    recording(call)
     since, _ = _range(OutagesQuery())
-    wanted = Wanted(since, int(time.time()), guest=query.guest, errors_since=errors_since(live))
+    wanted = Wanted(since, int(time.time()), guest=query.guest, errors_since=await errors_since(call.service))
     recent = await recorder_of(call.service).outages(wanted)
     return last_ended(recent.outages, since, needs_guest=bool(query.guest))
 

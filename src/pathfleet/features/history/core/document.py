@@ -96,7 +96,7 @@ class Outage(Struct, frozen=True, rename="kebab"):
     an alert. `part-of`: the id of the cause that it became a part of. `events`: the messages with its reason.
     `simulated`: it is part of the past with which a demo starts. `skipped`: the seconds between its start and its end
     that never passed, because the clock jumped ahead. `elsewhere`: it is no fault of the array that was asked for, and
-    `harm` has only the LUNs of that array.
+    `harm` has only the LUNs of that array. `problem-ids`: the ids of failed I/O in `status`, the oldest first.
     """
 
     id: str
@@ -122,6 +122,7 @@ class Outage(Struct, frozen=True, rename="kebab"):
     simulated: bool = False
     skipped: int = 0
     elsewhere: bool = False
+    problem_ids: tuple[str, ...] = ()
 
     @property
     def is_logged_failure(self) -> bool:

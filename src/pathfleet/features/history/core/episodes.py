@@ -60,6 +60,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
     `alerting` is null if unknown. `part_of`: the cause that it ended in. `is_damaged`: its impact is unknown.
     `events`: the messages with its reason.
     `reasons` and `array` are those of failed I/O. They are empty if unknown, as is the only array of a cluster.
+    `problem_ids`: the ids that `status` can have shown for that failure.
     `states` and `unresolved` are those of a cause, and make its entries in the history. `is_bare`: nothing but the
     cause is recorded, so its severity is unknown too.
     """
@@ -89,6 +90,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
     states: tuple[CauseState, ...] = ()
     unresolved: str | None = None
     is_bare: bool = False
+    problem_ids: frozenset[str] = frozenset()
 
     @classmethod
     def of_cause(cls, cause_id: str, state: CauseState) -> Episode:
@@ -134,6 +136,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
             end=later.end,
             states=_joined_states((*self.states, *later.states)),
             unresolved=later.unresolved,
+            problem_ids=self.problem_ids | later.problem_ids,
         )
 
     def with_impact_of(self, shown: Episode) -> Episode:

@@ -95,6 +95,7 @@ def of_episode(episode: Episode, named: int = 3) -> Outage:
         alert_delay=episode.alerting.delay if episode.alerting else None,
         part_of=episode.part_of,
         events=episode.events,
+        problem_ids=tuple(sorted(episode.problem_ids)),
     )
     return _as_cause(outage, episode) if episode.states else outage
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.from_problems import delay_of
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harmed import Harmed, Victims, used_luns
-from pathfleet.core.doctor.io_errors.incidents import Incident
+from pathfleet.core.doctor.io_errors.incidents import Incident, id_from
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.outputs import (
     ALL_FAILED_IO,
@@ -143,6 +143,7 @@ class Episodes:
             for group in groups:
                 failure = _of_failure(problem, group, now)
                 failure = replace(failure, reasons=incident.reasons, array=array_in_title(incident, examined))
+                failure = replace(failure, problem_ids=_problem_ids(incident, group, examined))
                 failure = _with_silent_guests(titled(failure), problem, examined)
                 yield self._with_alerting(_with_observed_guests(failure, examined), problem, examined)
 
@@ -165,6 +166,12 @@ class Episodes:
             earlier = [failure for failure in failures if io.start <= failure.end and failure.start < new.start]
             failures[:] = [*earlier, new][-FAILURES_KEPT:]
             yield node, new
+
+
+def _problem_ids(incident: Incident, nodes: Container[str], examined: Examined) -> frozenset[str]:
+    """Return the id of failed I/O, and those that it gets when only one of these nodes is left to check."""
+    own_series = (series for series in incident.failure_series if series.node in nodes)
+    return frozenset((incident.id, *(id_from(series, examined.lun_arrays) for series in own_series)))
 
 
 def _with_onsets(problem: Problem, examined: Examined, now: int) -> Iterator[tuple[Episode, int]]:

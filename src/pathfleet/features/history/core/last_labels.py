@@ -11,10 +11,11 @@ from pathfleet.core.matrix.labels import told_apart
 
 
 class LastLabels(Struct, frozen=True):
-    """The labels of `luns` by WWID, and of arrays and ports (`parts`) by id."""
+    """The labels of `luns` by WWID, and of arrays and ports (`parts`) by id. `arrays`: the id of each LUN's array."""
 
     luns: Mapping[str, str] = {}
     parts: Mapping[str, str] = {}
+    arrays: Mapping[str, str] = {}
 
 
 def with_former(present: Mapping[str, str], recorded: Mapping[str, str]) -> dict[str, str]:

@@ -56,6 +56,12 @@ def joined(spans: Iterable[Span]) -> list[Span]:
     return apart
 
 
+def is_within(time: int, span: OpenSpan) -> bool:
+    """Return whether a time is in a span, or at its end."""
+    start, end = span
+    return start <= time and (end is None or time <= end)
+
+
 def joined_open(spans: Iterable[OpenSpan]) -> tuple[OpenSpan, ...]:
     """Return the same for spans of which some can last."""
     return tuple((start, None if end == _NEVER else end) for start, end in joined(closed(spans, _NEVER)))

@@ -23,8 +23,8 @@ def duration(seconds: int) -> str:
     return f"{max(seconds, 0)} s"
 
 
-def moment(seconds: int, form: str = "%Y-%m-%d %H:%M") -> str:
-    """Return a local time."""
+def moment(seconds: int, form: str = "%Y-%m-%d %H:%M %Z") -> str:
+    """Return a local time with its zone."""
     return datetime.fromtimestamp(seconds, UTC).astimezone().strftime(form)
 
 
@@ -34,19 +34,26 @@ def clock(seconds: int, start: int) -> str:
 
 
 def title(incident: Incident) -> str:
-    """Return the main fault of an incident, with the duration of the whole."""
-    text, extent = incident.title, "for"
-    if incident.at - incident.start > TOGETHER_SECONDS:  # the time of the row is that of an earlier fault
-        text, extent = f"{text} at {clock(incident.at, incident.start)}", "in an incident of"
+    """Return the main fault of an incident with its own times, and the duration of the whole if that is longer."""
+    text = _dated_title(incident)
     if incident.end is None:
         return f"{text}, {'ended' if incident.remaining_title else 'ongoing'}"
-    return f"{text}, {extent} {duration(incident.end - incident.start - incident.skipped)}"
+    whole = incident.end - incident.start - incident.skipped
+    if incident.fault_seconds is not None and whole - incident.fault_seconds > SKEW_SECONDS:
+        return f"{text}, for {duration(incident.fault_seconds)} in an incident of {duration(whole)}"
+    return f"{text}, for {duration(whole)}"
+
+
+def _dated_title(incident: Incident) -> str:
+    """Return the title of the main fault, with its time if that of the row belongs to an earlier fault."""
+    if incident.at - incident.start > SKEW_SECONDS:
+        return f"{incident.title} at {clock(incident.at, incident.start)}"
+    return incident.title
 
 
 def short_title(incident: Incident) -> str:
     """Return the main fault of an incident. If it is over, the duration is left to its harm."""
-    is_plain = incident.harm and incident.end is not None and incident.at - incident.start <= TOGETHER_SECONDS
-    return incident.title if is_plain else title(incident)
+    return _dated_title(incident) if incident.harm and incident.end is not None else title(incident)
 
 
 def impact(incident: Incident, most: int) -> list[str]:

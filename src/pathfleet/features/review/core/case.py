@@ -24,7 +24,8 @@ from pathfleet.core.text.quantities import size_text
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
 from pathfleet.core.view.view import View
-from pathfleet.features.history.core.document import Outages
+from pathfleet.features.history.core.document import Outage, Outages, PastHarm
+from pathfleet.features.history.core.spans import is_within, joined_open
 from pathfleet.features.lookup.core.inventory import inventory
 
 _SUMMARY: Final = "summary.txt"
@@ -115,17 +116,30 @@ def _section(title: str, lines: Iterable[str]) -> Iterator[str]:
 
 
 def _timeline(past: Outages) -> Iterator[str]:
-    """Yield the faults with their impact, and the times without a record, the oldest first."""
+    """Yield the incidents, and the times without a record, the oldest first."""
     entries = [(start, [f"{_span(start, end)}  not recorded"]) for start, end in past.gaps]
-    for fault in past.outages:
-        remark = " (not attributed to the array)" if fault.elsewhere and fault.kind == "cause" else ""
-        lines = [f"{_span(fault.start, fault.end)}  {fault.title}{remark}"]
-        for harm in fault.harm or ():
-            luns = f"{count(harm.lun_count, 'LUN')} on {listed(harm.nodes, len(harm.nodes))}"
-            lines.append(f"  {_span(harm.start, harm.end)}  {harm.text}: {luns}")
-        entries.append((fault.start, lines))
+    for incident in past.incidents:
+        faults = [past.outages[place] for place in (*incident.faults, *incident.drops)]
+        faults.sort(key=lambda fault: fault.start)
+        entries.append((faults[0].start, [f"Incident {incident.incident_id}", *_incident(faults)]))
     for _, lines in sorted(entries):
         yield from lines
+
+
+def _incident(faults: Sequence[Outage]) -> Iterator[str]:
+    """Yield faults, and then their impact. Several of them can have recorded the same."""
+    by_text = defaultdict[str, list[PastHarm]](list)
+    for fault in faults:
+        remark = " (not attributed to the array)" if fault.elsewhere and fault.kind == "cause" else ""
+        yield f"  {_span(fault.start, fault.end)}  {fault.title}{remark}"
+        for harm in fault.harm or ():
+            by_text[harm.text].append(harm)
+    for text, harms in by_text.items():
+        for span in joined_open((harm.start, harm.end) for harm in harms):
+            own = [harm for harm in harms if is_within(harm.start, span)]
+            luns = {wwid for harm in own for wwid in harm.luns}
+            nodes = in_order({node for harm in own for node in harm.nodes})
+            yield f"    {_span(*span)}  {text}: {count(len(luns), 'LUN')} on {listed(nodes, len(nodes))}"
 
 
 def _array(array: Part, luns_by_node: Mapping[str, set[str]], case: Case, view: View, now: int) -> Iterator[str]:

@@ -178,7 +178,7 @@ def incidents(report: SanReport, *, is_brief: bool) -> Iterator[Block]:
     yield from (f"Warning: {doubt}" for doubt in report.past.doubts)
     if is_brief:
         for one in ranked[:_WORST]:
-            yield f"{moment(one.start)}  {one.short_id}  {words.short_title(one)}"
+            yield f"{moment(one.start)}  {one.incident_id}  {words.short_title(one)}"
             notes = (words.short_impact(one), *(action.text for action in one.actions[-1:]))
             yield from (f"  {note}" for note in notes if note)
         if others := ranked[_WORST:]:
@@ -187,7 +187,7 @@ def incidents(report: SanReport, *, is_brief: bool) -> Iterator[Block]:
     timeline = _timeline(report, ranked)
     if timeline.lanes:
         yield timeline
-    rows = [(moment(one.start), one.short_id, _KINDS[one.severity], _incident_text(one)) for one in ranked]
+    rows = [(moment(one.start), one.incident_id, _KINDS[one.severity], _incident_text(one)) for one in ranked]
     yield Table(("Start", "ID", "Kind", "What"), rows)
 
 

@@ -61,7 +61,7 @@ def _shortened(pieces: Iterator[Block | Detail], most: int, *, is_brief: bool) -
 def _coverage(report: SanReport) -> Iterator[Block | Detail]:
     yield from past.recorded(report)
     yield from (f"Warning: {warning}" for warning in report.warnings)
-    yield Detail(f"Made on {report.node} at {moment(report.time, '%Y-%m-%d %H:%M %Z')}.")
+    yield Detail(f"Made on {report.node} at {moment(report.time)}.")
 
 
 def _redundancy(redundancy: Redundancy) -> Iterator[Block | Detail]:

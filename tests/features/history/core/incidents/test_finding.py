@@ -3,7 +3,7 @@
 import pytest
 
 from pathfleet.core.doctor.problems.short_ids import short_id_of
-from pathfleet.features.history.core.incidents.finding import with_id
+from pathfleet.features.history.core.incidents.finding import incident_id, with_id
 from tests.agent.outages import LUNS, delivery
 from tests.features.history.core.incidents.faults import failed_io, fault, paused
 
@@ -43,3 +43,29 @@ FAULTS = (
 def test_an_id_leads_to_its_faults(text, at, starts):
     found = with_id(text, FAULTS, [delivery(9015, "controller:early")], at)
     assert [fault.start for fault in found] == starts
+
+
+FULL, LOST = "io-failed:20270105-0322-1", "io-failed:20270105-0322-2"
+OVERLAPPING = failed_io(100, 400, problem_ids=(FULL,)), failed_io(105, 120, problem_ids=(LOST,))
+
+
+@pytest.mark.parametrize("name", [LOST, short_id_of(LOST), incident_id(OVERLAPPING[1])])
+def test_an_id_of_failed_io_leads_to_no_other_failure(name):
+    later = failed_io(500, 520, problem_ids=("io-failed:20270105-0330-2",))
+    assert with_id(name, (*OVERLAPPING, later), [], None) == [OVERLAPPING[1]]
+
+
+@pytest.mark.parametrize(
+    ("recorded", "start"),
+    [
+        pytest.param([("switch:A/1", 1000), ("switch:A/1", 1300)], 1000, id="the same part fails again"),
+        pytest.param([("switch:A/1", 1004), ("switch:B/1", 1000)], 1004, id="another node saw it later"),
+        pytest.param([("switch:A/1", 930)], 930, id="it was dated back"),
+        pytest.param([("fabric:A", 1002)], 1002, id="its diagnosis has changed"),
+        pytest.param([("switch:A/1", 1300)], None, id="only a later one is recorded"),
+    ],
+)
+def test_the_id_of_an_incident_leads_only_to_it(recorded, start):
+    faults = [fault(name, time, time + 100) for name, time in recorded]
+    found = with_id(incident_id(FAULTS[0]).upper(), faults, [], None)
+    assert [fault.start for fault in found] == ([start] if start else [])

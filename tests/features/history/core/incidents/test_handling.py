@@ -1,5 +1,7 @@
 """Which actions of admins belong to a fault."""
 
+import json
+
 import pytest
 from msgspec.structs import replace
 
@@ -27,6 +29,8 @@ CASES = {
     "failed I/O of another node": (FAILED, replace(CHECKED, nodes=("pve1",)), False),
     "muted before it began": (replace(OF_NODE, muted=True), STANDING, True),
     "unmuted before it began": (OF_NODE, STANDING, False),
+    "withdrawn": (FAILED, replace(CHECKED, action="withdrawn"), True),
+    "unmuted": (PORT, AdminAction(200, "unmuted", "part-down", subject="host-port:1"), True),
     "muted for another node": (OF_NODE, AdminAction(200, "muted", "no-daemon", subject="pve1"), False),
 }
 
@@ -34,6 +38,15 @@ CASES = {
 @pytest.mark.parametrize(("subject", "action", "expected"), CASES.values(), ids=CASES)
 def test_an_action_belongs_to_the_fault_that_it_was_about(subject, action, expected):
     assert actions_about([subject], [action]) == ((action,) if expected else ())
+
+
+def test_a_withdrawal_is_not_among_the_entries_that_each_release_reads():
+    done = (CHECKED, replace(CHECKED, time=9001, action="withdrawn"), replace(CHECKED, time=9002))
+    content = None
+    for action in done:
+        content = actions.added(content, action)
+    assert actions.decode(content) == done
+    assert {entry["action"] for entry in json.loads(content)["entries"]} == {"acknowledged"}
 
 
 def test_a_full_list_loses_its_oldest_actions():

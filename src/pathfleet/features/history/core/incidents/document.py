@@ -40,15 +40,27 @@ class IncidentHarm(Struct, frozen=True, rename="kebab"):
     is_upper_bound: bool = False
 
 
+class GuestOutage(Struct, frozen=True, rename="kebab"):
+    """A time in which a guest had no I/O, whatever the number of its faults. `kinds` and `texts`: its impact."""
+
+    guest: str
+    nodes: tuple[str, ...]
+    start: int
+    end: int | None
+    kinds: tuple[str, ...]
+    texts: tuple[str, ...]
+
+
 class Incident(Struct, frozen=True, rename="kebab"):
     """Faults that belong together, from `start` to `end`, which is null while one lasts. Times are epoch seconds.
 
-    `id`, `short-id` and `title` are those of its main fault, which began `at` that time. `other-titles` are those of
-    the other faults. `harm` has the worst kind, that of the main fault, all that interrupted I/O or goes on, and
-    unknown state.
+    `incident-id` leads only to this incident, on each node. `id`, `short-id` and `title` are those of its main fault,
+    which began `at` that time, and ended after `fault-seconds`. `other-titles` are those of the other faults.
+    `harm` has the worst kind, that of the main fault, all that interrupted I/O or goes on, and unknown state.
+    `guest-outages`: those of the first guests, the oldest first.
     `other-guests` counts the guests with a lesser impact. `is-incomplete`: some impact or guests were not recorded.
     `remaining-title`: that of a fault which lasts although the main one has ended. `skipped`: as for a fault.
-    `actions`: who acknowledged, muted or decommissioned one of its faults, and why.
+    `actions`: who acknowledged, muted or decommissioned one of its faults and why, and who withdrew that.
 
     `faults`, the main one first, are places in the `outages` of the same answer. So are the single `drops` of a
     flapping component. They lack what a filter leaves out of that list.
@@ -70,6 +82,9 @@ class Incident(Struct, frozen=True, rename="kebab"):
     drops: tuple[int, ...] = ()
     actions: tuple[AdminAction, ...] = ()
     skipped: int = 0
+    incident_id: str = ""
+    fault_seconds: int | None = None
+    guest_outages: tuple[GuestOutage, ...] = ()
 
 
 def by_severity(incidents: Sequence[Incident]) -> str:

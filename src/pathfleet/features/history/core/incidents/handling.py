@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.core.doctor.problems.outputs import IO_FAILED
+from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.features.history.core.document import Outage
 from pathfleet.features.history.core.incidents.document import SKEW_SECONDS
 from pathfleet.features.history.core.incidents.grouping import end_of, is_failed_io, may_have_lun
@@ -24,9 +25,18 @@ def actions_about(faults: Iterable[Outage], actions: Sequence[AdminAction]) -> t
     return tuple(sorted(found, key=lambda action: action.time))
 
 
+def is_declared_over(node: str, series: FailedIo, action: AdminAction) -> bool:
+    """Return whether an action has acknowledged failed I/O after its last error. A withdrawal adds no error."""
+    if action.action != "acknowledged" or action.since is None:
+        return False
+    has_node = not action.nodes or node in action.nodes
+    has_lun = not action.luns or not series.luns.isdisjoint(action.luns)
+    return has_node and has_lun and action.since <= series.latest <= action.time
+
+
 def _has_problem(fault: Outage, action: AdminAction) -> bool:
     code, _, subject = fault.id.partition(":")
-    if action.action == "muted":
+    if action.action in ("muted", "unmuted"):
         if fault.id == action.subject:  # the subject is a cause
             return True
         if code != action.problem:

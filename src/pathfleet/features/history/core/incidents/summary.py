@@ -8,11 +8,11 @@ from typing import Final
 
 from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.core.doctor.impacts import last_path_first
-from pathfleet.core.doctor.problems.short_ids import short_id_of
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.features.history.core.document import HARMS, Outage, PastHarm
 from pathfleet.features.history.core.faults import seconds_by_guest, seconds_by_node
 from pathfleet.features.history.core.incidents.document import SKEW_SECONDS, Incident, IncidentHarm
+from pathfleet.features.history.core.incidents.finding import incident_id, short_id
 from pathfleet.features.history.core.incidents.grouping import (
     Group,
     Key,
@@ -23,6 +23,7 @@ from pathfleet.features.history.core.incidents.grouping import (
     is_stuck,
     key_of,
 )
+from pathfleet.features.history.core.incidents.guest_outages import guest_outages
 from pathfleet.features.history.core.incidents.handling import actions_about
 
 _SEVERITIES: Final = ("error", "warning", None, "info")
@@ -75,7 +76,7 @@ def _incident(
     is_incomplete = any(member.harm is None or member.guests_unknown for member in group.members)
     return Incident(
         id=main.id,
-        short_id=short_id_of(main.id),
+        short_id=short_id(main),
         at=main.start,
         title=main.title,
         other_titles=tuple(dict.fromkeys(fault.title for fault in further)),
@@ -90,6 +91,9 @@ def _incident(
         drops=listed(group.drops),
         actions=actions_about(group.members, actions),
         skipped=max(member.skipped for member in group.members),
+        incident_id=incident_id(main),
+        fault_seconds=None if main.end is None else main.end - main.start - main.skipped,
+        guest_outages=guest_outages(_harms(group), named),
     )
 
 

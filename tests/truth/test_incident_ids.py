@@ -1,0 +1,83 @@
+"""What an admin copies into a ticket stays true."""
+
+import asyncio
+import re
+
+import pytest
+
+from tests.truth.admin import rehearse, site
+
+pytestmark = pytest.mark.system
+_FAILING = 'defaults = { no_path_retry = "fail" }\n'
+
+
+async def _loses_paths(admin, node):
+    await admin.breaks(f"{node}-hba0", wait=0)
+    await admin.breaks(f"{node}-hba1", wait=20)
+    await admin.repairs(f"{node}-hba0", wait=0)
+    await admin.repairs(f"{node}-hba1", wait=20)
+
+
+async def _fills(admin, lun, seconds=15):
+    await admin.breaks(lun, "full", wait=seconds)
+    await admin.repairs(lun, "full", wait=30)
+
+
+async def _open_problem(admin):
+    (problem,) = (problem for problem in await admin.problems("io-failed") if not problem["mute"])
+    return problem
+
+
+@pytest.mark.long
+def test_each_id_of_failed_io_leads_to_its_own_incident_on_each_node():
+    async def work(admin):
+        shown = []
+        for fail, subject in ((_fills, "vm1"), (_loses_paths, "pve2"), (_fills, "vm1")):
+            await fail(admin, subject)
+            problem = await _open_problem(admin)
+            await admin.types(f"accept {problem['short-id']} --acknowledge --yes")
+            incident = (await admin.reads("history --outages"))["incidents"][0]
+            shown.append((incident, {problem["short-id"], *problem["incidents"], incident["incident-id"]}))
+            await asyncio.sleep(130)
+        assert len({name for _, names in shown for name in names}) == 9
+        await asyncio.sleep(900)
+        for incident, names in shown:
+            for name in names:
+                (found,) = (await admin.reads(f"status {name}", on="pve2"))["incidents"]
+                assert abs(found["start"] - incident["start"]) <= 10, name
+        for command in ("status", "doctor explain", "history --cause"):
+            text = (await admin.types(f"{command} {incident['incident-id']}")).out
+            assert re.match(r"[-\d]+ [:\d]+ \S+  \w+-\w{8}  ", text), text
+        assert len((await admin.reads("status io-failed:cluster"))["incidents"]) == 3
+
+    rehearse(_FAILING + site(hosts=2), work)
+
+
+@pytest.mark.parametrize("node", ["pve1", "pve2"])
+def test_an_unmapped_lun_is_not_blamed_on_the_links_of_an_earlier_failure(node):
+    async def work(admin):
+        await _loses_paths(admin, "pve1")
+        await asyncio.sleep(200)
+        await admin.breaks("vm2", "unmap", node, wait=20)
+        await admin.repairs("vm2", "unmap", node, wait=20)
+        unmapped, lost = await admin.problems("io-failed")
+        assert (unmapped["nodes"], unmapped["went-down"]) == ([node], "")
+        assert (lost["nodes"], "pve1" in lost["went-down"]) == (["pve1"], True)
+
+    rehearse(_FAILING + site(hosts=2), work)
+
+
+def test_a_withdrawn_acknowledgment_is_recorded_and_prolongs_nothing():
+    async def work(admin):
+        await _fills(admin, "vm1", 60)
+        name = (await _open_problem(admin))["short-id"]
+        await admin.types(f"accept {name} --acknowledge --yes")
+        await asyncio.sleep(30)
+        (before,) = (await admin.reads("history --outages"))["incidents"]
+        await admin.types(f"accept {name} --undo --yes")
+        await asyncio.sleep(30)
+        (after,) = (await admin.reads("history --outages"))["incidents"]
+        assert [action["action"] for action in after["actions"]] == ["acknowledged", "withdrawn"]
+        assert after["end"] == before["end"] is not None
+
+    rehearse(site(hosts=2), work)
