@@ -2,6 +2,7 @@
 
 import pytest
 
+from pathfleet.cluster.alerts.node_state import OwnState
 from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.migrations.store_files import migrated
@@ -23,6 +24,13 @@ def test_an_acknowledgment_without_its_severity_still_ends_with_its_problem():
 )
 def test_a_former_code_gets_its_new_name(stored, code, accepted):
     assert read(Mute(stored, 9, "known", accepted=accepted)) == Mute(code, 9, "known", accepted=accepted)
+
+
+def test_the_mutes_that_a_node_keeps_for_its_own_alerts_get_their_new_codes():
+    saved = OwnState(files={mutes.FILE: mutes.encode([Mute("two-luns-one-wwid", 9, "known")]), "storage.cfg": b"x"})
+    files = saved.restarted(None).files
+    assert mutes.decode(files[mutes.FILE]) == (Mute("duplicate-wwid", 9, "known"),)
+    assert files["storage.cfg"] == b"x"
 
 
 def test_the_former_subject_for_all_luns_covers_each():

@@ -13,6 +13,7 @@ from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.migrations.alerts import migrated
+from pathfleet.migrations.store_files import migrated as migrated_file
 from pathfleet.system.process.state_file import KeptFile
 
 
@@ -44,7 +45,8 @@ class OwnState(Struct, frozen=True):
         unsent = {}
         if boot is not None and boot == self.boot:
             unsent = {name: Unsent(impact.since, impact.restarts + 1) for name, impact in self.unsent.items()}
-        return replace(self, record=migrated(self.record, time.time()), unsent=unsent, boot=boot)
+        files = {name: migrated_file(name, content) for name, content in self.files.items()}
+        return replace(self, files=files, record=migrated(self.record, time.time()), unsent=unsent, boot=boot)
 
 
 class OwnStateFile(KeptFile[OwnState]):
