@@ -126,7 +126,7 @@ async def forwarded(
 ) -> T:
     """Return the response of another node to the path below it: to GET, or to POST with `content` in JSON.
 
-    Only POST waits for a silent node: a task that reads can be the check of a change. The node may ignore `filters`.
+    Only POST waits for a silent node: a task that reads can be the check of a change.
     Raises NotFound, Unreachable and its kinds, Malformed. A request from a node is never forwarded again.
     """
     if call.principal.is_node:
