@@ -256,6 +256,7 @@ PURE = 'devices {\ndevice {\nvendor "PURE"\nproduct "FlashArray"\ndetect_prio "n
 def test_pure_needs_the_effective_detect_prio_off(model, config, count, tmp_path):
     findings = advice(Host(tmp_path / "a", model=model, config=config))
     assert [each.seen.partition(".")[0] for each in findings] == ["detect_prio is yes on a"] * count
+    assert [each.remedy.startswith("Remove") for each in findings] == ["overrides" in config] * count
 
 
 def test_ibm_needs_both_timeouts_on_every_path(tmp_path):

@@ -43,9 +43,10 @@ class Requirement(Struct, frozen=True, kw_only=True):
         return applies(("devices", self.vendor, self.product, "", ""), "", Model(vendor, product or None)) is False
 
 
+#: With this ending, the key of an unmet requirement has the wrong value in the section `overrides`.
+IN_OVERRIDES: Final = "/overrides"
 _PURE_SECTION: Final = (
-    "a `device` section in `devices` with the three lines `vendor PURE`, `product FlashArray` and `detect_prio no`. "
-    "Remove `detect_prio` from the section `overrides`, which outranks it."
+    "a `device` section in `devices` with the three lines `vendor PURE`, `product FlashArray` and `detect_prio no`."
 )
 _IBM_HARM: Final = "paths may not return after an upgrade of the array"
 _IBM_GUIDE: Final = "IBM FlashSystem 9.1.2, Requirements for attaching systems to hosts running Linux"
@@ -101,8 +102,10 @@ def unmet(facts: NodeFacts) -> dict[str, str]:
                 found[name] = str(value)
         elif facts.effective and (own := [*filter(row.is_for, models)]):
             resolver = Resolver(of_node(facts.effective, (file.text for file in facts.files)))
-            choices = (resolver.choose("", model, row.setting) for model in own)
+            choices = [resolver.choose("", model, row.setting) for model in own]
             values = {choice.value for choice in choices if choice.is_sure and choice.value}
             if wrong := values - {row.wanted}:
                 found[name] = min(wrong)[:40]
+                if any(choice.key == ("overrides", row.setting) for choice in choices):
+                    found[name + IN_OVERRIDES] = found[name]
     return found

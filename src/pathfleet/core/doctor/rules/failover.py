@@ -12,7 +12,7 @@ from pathfleet.core.doctor.problems.distribution import add_kernel_argument
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.failover import SANLOCK, SANLOCK_TIMES, SBD, LongPause
 from pathfleet.core.facts.node_facts import NodeFacts
-from pathfleet.core.facts.vendors import REQUIREMENTS
+from pathfleet.core.facts.vendors import IN_OVERRIDES, REQUIREMENTS
 from pathfleet.core.text.remedy import step
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import shortened
@@ -142,6 +142,8 @@ def _requirement_match(name: str, values: dict[str, list[str]], examined: Examin
     seen = f"{row.setting} is {places}. {row.array} needs {wanted}, or {row.harm} ({row.source})"
     match = replace(on_cluster(seen, (node for nodes in values.values() for node in nodes)), key=name)
     remedy = row.without_agent if examined.is_audit and row.without_agent else row.remedy
+    if any(name + IN_OVERRIDES in result.unmet for result in examined.results.values()):
+        remedy = f"Remove `{row.setting}` from the section `overrides`, which outranks all others. {remedy}"
     if row.kernel_argument:
         remedy += f" To keep it, {add_kernel_argument(row.kernel_argument, examined.distribution(match.nodes))}."
     return match.with_wording(title=f"{row.array} needs {wanted} for {row.setting}", steps=(step(remedy),))
