@@ -42,7 +42,9 @@ async def test_a_written_change_has_author_node_and_comment_and_can_be_undone() 
         await change(store, "new LUN")
         (found,) = await revert.changes(store)
         assert (found.author, found.node, found.comment) == ("ann", "a", "new LUN")
-        assert f"+/{A}/" in ((await revert.detail(store, found.id)).diff or ())
+        diff = (await revert.detail(store, found.id)).diff
+        assert f"+/{A}/" in diff
+        assert not any("recheck_wwid" in line for line in diff)  # the release sets that, not the change
         with written_by("bob"):
             await config_files.write(store, await revert.plan(store, found.id))
         assert [each.author for each in await revert.changes(store)] == ["bob", "ann"]

@@ -130,12 +130,13 @@ class Current(Struct, frozen=True):
         """Return the drop-ins of a node with this version of multipath-tools."""
         return render.render(self.luns(node), self.overrides, self.combined_digest, version=version)
 
-    def lines_by_file(self) -> dict[str, list[str]]:
+    def lines_by_file(self, *, with_default: bool) -> dict[str, list[str]]:
         """Return what a diff compares: the drop-ins and the allowlist of the nodes."""
-        baseline = (self.drop_ins(_EVERYTHING).baseline or "").splitlines()
+        drop_ins = self.drop_ins(_EVERYTHING)
+        baseline = (drop_ins if with_default else drop_ins.without_default).baseline or ""
         return {
             # the header has the digest, which always changes
-            render.BASELINE_FILE: [line for line in baseline if not line.startswith("#")],
+            render.BASELINE_FILE: [line for line in baseline.splitlines() if not line.startswith("#")],
             render.OVERRIDES_FILE: self.overrides.splitlines(),
             "wwids": [f"/{wwid}/" for wwid in self.configuration.wwids],
         }
@@ -211,12 +212,12 @@ class Plan(Struct, frozen=True):
             return after.wanted_digest is not None
         return not after.proxmox_configures and before.configuration.empty and not after.configuration.empty
 
-    def diff(self) -> list[str]:
-        """Return the unified diff of the files that nodes get."""
+    def diff(self, *, with_default: bool = True) -> list[str]:
+        """Return the unified diff of the files that nodes get. `with_default`: with what pathfleet itself sets."""
         if self.own_diff is not None:
             return list(self.own_diff)
-        before = self.before.lines_by_file()
-        after = self.after.lines_by_file()
+        before = self.before.lines_by_file(with_default=with_default)
+        after = self.after.lines_by_file(with_default=with_default)
         return [
             line.rstrip("\n")
             for name in before

@@ -42,7 +42,8 @@ async def detail(store: Store, number: int) -> Detail:
     if old is None or new is None:
         return Detail(change, None)
     before, after = (replace(current, content=kept.content, overrides_content=kept.overrides) for kept in (old, new))
-    return Detail(change, await asyncio.to_thread(Plan(before, after).diff))
+    # the default is that of today's release, which an old change did not write
+    return Detail(change, await asyncio.to_thread(Plan(before, after).diff, with_default=False))
 
 
 async def plan(store: Store, number: int, *, digest: str | None = None) -> Plan:

@@ -47,7 +47,7 @@ class ProxmoxFiles(Current, frozen=True):
         """Return the settings that Proxmox VE gives a node, whatever its version of multipath-tools."""
         return DropIns(proxmox.settings_of(self.luns(node), self.overrides))
 
-    def lines_by_file(self) -> dict[str, list[str]]:
+    def lines_by_file(self, *, with_default: bool) -> dict[str, list[str]]:  # noqa: ARG002 - they have none
         """Return the files of the store themselves."""
         return {FILE: self.text.splitlines(), OVERRIDES_FILE: self.overrides.splitlines()}
 
