@@ -68,3 +68,11 @@ async def test_offline_nodes_are_left_out() -> None:
         found = await rescan(store, san, Consent(), told)
     assert (found.nodes, found.offline) == (("a", "c"), ("b",))
     assert any(step.node == "b" and step.what.startswith("is not scanned") for step in told.steps)
+
+
+async def test_new_luns_with_as_many_paths_share_a_step() -> None:
+    san, told = three(), Told()
+    san.hosts["a"].mapped = ("3600b", "3600c")
+    async with opened(san) as store:
+        await rescan(store, san, Consent(), told)
+    assert [step.what for step in told.steps if step.node == "a"] == ["found 2 LUNs, each with 2 paths"]

@@ -383,14 +383,19 @@ class Status {
 /** Compare the labels of LUNs: `PURE#2` is before `PURE#11`. */
 export const byLabel = new Intl.Collator("en", { numeric: true }).compare;
 
-/** Compare rows by state, then by name. Of equally bad LUNs, those with a storage are first. */
+/** Compare LUNs by array, then by LUN number, as the commands do. Unknown ones are last. */
+export function byArray(a?: Row, b?: Row): number {
+  const arrays = Number(!a?.array) - Number(!b?.array) || byLabel(a?.array ?? "", b?.array ?? "");
+  return arrays || (a?.head.number ?? Number.MAX_SAFE_INTEGER) - (b?.head.number ?? Number.MAX_SAFE_INTEGER);
+}
+
+/** Compare rows by state, array, LUN number and name. Of equally bad LUNs, those with a storage are first. */
 export function compare(a: Row, b: Row): number {
   const worse = RANK[a.look] - RANK[b.look];
   if (worse) return worse;
   const byStorage = Math.sign(b.head.storages.length) - Math.sign(a.head.storages.length);
   if (byStorage && a.look !== "optimal") return byStorage;
-  if (a.name !== b.name) return byLabel(a.name, b.name);
-  return a.wwid < b.wwid ? -1 : 1;
+  return byArray(a, b) || byLabel(a.name, b.name) || (a.wwid < b.wwid ? -1 : 1);
 }
 
 /** Whether a problem has a node, or a LUN on a node, that another one lacks. */

@@ -12,6 +12,7 @@ from pathfleet.cli.client.peers import ClusterNodes
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage.lun_list import LunSeen, LunsSeen, LunThere
+from pathfleet.core.text.typed_names import by_array
 
 _COLUMNS = ("WWID", "ALLOWED", "ALIAS", "SIZE", "MAP ON", "STORAGES", "DISKS", "HOLDS")
 #: More nodes than this are counted instead of named.
@@ -38,10 +39,19 @@ def list_(ctx: click.Context, output: str) -> None:
 
 
 def _print(found: LunsSeen) -> None:
-    if any(lun.name for lun in found.luns):
-        render.print_table((*_COLUMNS, "NAME"), ((*_row(lun, found), lun.name or "-") for lun in found.luns))
-    else:
-        render.print_table(_COLUMNS, (_row(lun, found) for lun in found.luns))
+    # disks without a map have no known LUN number
+    luns = sorted(found.luns, key=lambda lun: (by_array(_model(lun), None, ""), not lun.allowed))
+    further = {}
+    if len({_model(lun) for lun in luns} - {""}) > 1:
+        further["ARRAY"] = [_model(lun) or "?" for lun in luns]
+    if any(lun.name for lun in luns):
+        further["NAME"] = [lun.name or "-" for lun in luns]
+    rows = ((*_row(lun, found), *cells) for lun, *cells in zip(luns, *further.values(), strict=True))
+    render.print_table((*_COLUMNS, *further), rows)
+
+
+def _model(lun: LunSeen) -> str:
+    return " ".join(filter(None, (lun.vendor, lun.product)))
 
 
 def _row(lun: LunSeen, found: LunsSeen) -> tuple[str, ...]:

@@ -23,7 +23,7 @@ from pathfleet.core.maps.health import Flag, Health, rank
 from pathfleet.core.maps.listing import Answer, MapRow, PathRow
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.pasted_commands import argument
-from pathfleet.core.text.typed_names import natural
+from pathfleet.core.text.typed_names import by_array
 from pathfleet.core.text.words import listed
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings
@@ -233,8 +233,8 @@ def print_grouped_maps(maps: list[MapRow]) -> None:
 
 
 def _in_shown_order(maps: list[MapRow]) -> list[MapRow]:
-    """Return maps by health and name."""
-    return sorted(maps, key=lambda row: (rank(row.health), natural(_name(row))))
+    """Return maps by health, model of the array and LUN number."""
+    return sorted(maps, key=lambda row: (rank(row.health), by_array(row.model, row.number, _name(row))))
 
 
 def _name(row: MapRow) -> str:

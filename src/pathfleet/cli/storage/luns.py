@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from shlex import quote
 from typing import TypeVar
 
 import click
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import ClusterNodes
@@ -18,7 +20,7 @@ from pathfleet.cluster.client.node_tasks import Step, Tell
 from pathfleet.cluster.storage import discover, lun_names
 from pathfleet.cluster.storage import grow as growing
 from pathfleet.cluster.storage import retire as retiring
-from pathfleet.cluster.storage.discover import Scanned
+from pathfleet.cluster.storage.discover import Found, Scanned
 from pathfleet.cluster.storage.grow import Grown
 from pathfleet.cluster.storage.outlook import Outlook
 from pathfleet.cluster.storage.retire import Retired
@@ -78,21 +80,36 @@ def _nothing_new(done: Scanned) -> Iterator[str]:
 def _found(done: Scanned) -> Iterator[str]:
     if not done.luns:
         yield from _nothing_new(done)
+    alike = defaultdict[Found, list[Found]](list)
     for lun in done.luns:
-        yield f"LUN {lun.wwid} of {render.size(lun.size)} is on {', '.join(lun.nodes)}"
-        if lun.place:
-            yield f"  it is {lun.place}"
-        if lun.absent and not lun.retired:
-            yield f"  not on {', '.join(lun.absent)}: check the mapping on the array, and the zoning"
-        if lun.retired:
-            yield f"  it was retired on {', '.join(lun.retired)}, and gets no map there"
-            again = f"pathfleet storage retire {quote(lun.wwid)} --node {quote(','.join(lun.retired))}"
-            yield f"  after you unmap it from these nodes on the array, run `{again}` to delete its disks"
-        if lun.retired and lun.allowed:
-            yield f"  to use it there, add these nodes with `pathfleet config lun set {quote(lun.wwid)} nodes=NAMES`"
-        elif not lun.allowed:
-            yield f"  to use it, run `pathfleet storage add lun {quote(lun.wwid)}`"
+        alike[replace(lun, wwid="", size=None, numbers=())].append(lun)
+    for luns in alike.values():
+        first = luns[0]
+        if len(luns) == 1:
+            yield f"LUN {first.wwid} of {render.size(first.size)} is on {', '.join(first.nodes)}"
+            if first.place:
+                yield f"  it is {first.place}"
+            yield from _next_steps(first, quote(first.wwid))
+        else:
+            yield f"each of these {len(luns)} LUNs of array {first.array or '?'} is on {', '.join(first.nodes)}:"
+            for lun in luns:
+                yield f"  {lun.wwid}  {render.size(lun.size):>8}  {replace(lun, array=None).place}".rstrip()
+            yield from _next_steps(first, "WWID")
     yield from _after_scan(done)
+
+
+def _next_steps(lun: Found, wwid: str) -> Iterator[str]:
+    """Yield what to do with a LUN, or with each that is like it. `wwid` stands for it in commands."""
+    if lun.absent and not lun.retired:
+        yield f"  not on {', '.join(lun.absent)}: check the mapping on the array, and the zoning"
+    if lun.retired:
+        yield f"  it was retired on {', '.join(lun.retired)}, and gets no map there"
+        again = f"pathfleet storage retire {wwid} --node {quote(','.join(lun.retired))}"
+        yield f"  after you unmap it from these nodes on the array, run `{again}` to delete its disks"
+    if lun.retired and lun.allowed:
+        yield f"  to use it there, add these nodes with `pathfleet config lun set {wwid} nodes=NAMES`"
+    elif not lun.allowed:
+        yield f"  to use it, run `pathfleet storage add lun {wwid}`"
 
 
 def _after_scan(done: Scanned) -> Iterator[str]:

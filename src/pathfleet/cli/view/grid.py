@@ -19,7 +19,7 @@ from pathfleet.cli.view.words import counted
 from pathfleet.core.maps.health import Flag, rank
 from pathfleet.core.maps.nvme import is_namespace
 from pathfleet.core.matrix.matrix import WORST_FIRST, Cell, Document, Lun, NodeRow, State
-from pathfleet.core.text.typed_names import natural
+from pathfleet.core.text.typed_names import by_array
 from pathfleet.core.text.words import count
 
 #: On a terminal, a LUN's name is cut to this width, which a WWID fits.
@@ -61,8 +61,8 @@ class Grid(Struct, frozen=True):
 
 
 def in_shown_order(luns: Sequence[Lun]) -> list[Lun]:
-    """Return LUNs by state and label."""
-    return sorted(luns, key=lambda lun: (rank(lun.cluster_state), natural(lun.label)))
+    """Return LUNs by state, array and LUN number."""
+    return sorted(luns, key=lambda lun: (rank(lun.cluster_state), by_array(lun.array_title, lun.number, lun.label)))
 
 
 def other_flags(flags: Iterable[str]) -> list[str]:
@@ -110,9 +110,8 @@ def grid(
         if width is None or _width(lines) <= width:
             grouped = len(columns) < len(nodes) or any(len(row) > 1 for row in rows)
             shown = [row[0] for row in rows]
-            return Grid(
-                _with_facts(lines, rows, names, width), _wwids(rows), _legend(shown, nodes, is_partial, width), grouped
-            )
+            lines = _with_facts(lines, rows, names, _fact_heads(document.luns), width)
+            return Grid(lines, _wwids(rows), _legend(shown, nodes, is_partial, width), grouped)
     words = [[*_head(name, row[0]), (_in_words(row[0], nodes), "")] for name, row in zip(names, rows, strict=True)]
     return Grid(render.table(("LUN", "STATE", "NODES"), words, width), _wwids(rows), in_words=True)
 
@@ -172,7 +171,7 @@ def _cut(name: str) -> str:
 def _name(row: tuple[Lun, ...], name: str, *, is_unique: bool) -> str:
     lun = row[0]
     if len(row) > 1:
-        return count(len(row), "LUN") + (f" of {array}" if (array := lun.array_label or lun.array) else "")
+        return count(len(row), "LUN") + (f" of {lun.array_title}" if lun.array_title else "")
     return name if is_unique else f"{name} ({lun.wwid})"
 
 
@@ -245,12 +244,18 @@ def _legend(luns: Sequence[Lun], nodes: Sequence[NodeRow], is_partial: bool, wid
     return "   ".join(["usable/all paths", *words])
 
 
+def _fact_heads(luns: Iterable[Lun]) -> tuple[str, ...]:
+    heads = "SIZE", "TRANSPORT", "STORAGES", "WWID"
+    arrays = {lun.array_title for lun in luns if lun.array_title}
+    return ("ARRAY", *heads) if len(arrays) > 1 else heads
+
+
 def _with_facts(
-    lines: list[Line], rows: Sequence[tuple[Lun, ...]], names: Sequence[str], width: int | None
+    lines: list[Line], rows: Sequence[tuple[Lun, ...]], names: Sequence[str], heads: Iterable[str], width: int | None
 ) -> list[Line]:
     """Return the lines with as many further columns as fit. They are empty for several LUNs."""
     facts = [_facts(row[0], name) if len(row) == 1 else {} for row, name in zip(rows, names, strict=True)]
-    for head in ("SIZE", "TRANSPORT", "STORAGES", "WWID"):
+    for head in heads:
         texts = [facts_of_row.get(head, "") for facts_of_row in facts]
         if not any(texts):
             continue
@@ -264,7 +269,9 @@ def _with_facts(
 
 
 def _facts(lun: Lun, shown_name: str) -> dict[str, str]:
+    number = "" if lun.number is None else f" #{lun.number}"
     return {
+        "ARRAY": (lun.array_title or "?") + number,
         "SIZE": render.size(lun.size),
         "TRANSPORT": lun.transport or "?",
         "STORAGES": ", ".join(lun.storages),

@@ -15,7 +15,8 @@ from pathfleet.cluster.config import config_files
 from pathfleet.cluster.view import live
 from pathfleet.core.storage.tasks import Discover, Discovered, SeenLun
 from pathfleet.core.text.plan import ChangePlan
-from pathfleet.core.text.words import count, plural
+from pathfleet.core.text.typed_names import by_array
+from pathfleet.core.text.words import count
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -84,8 +85,10 @@ async def _scan(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
     answers, errors = await ask(nodes, where, Discover())
     for node, scan in answers.items():
         new = [lun for lun in scan.luns if lun.new]
-        for lun in new:
-            tell(Step(node, f"found LUN {lun.wwid} with {lun.paths} {plural(lun.paths, 'path')}"))
+        for paths in sorted({lun.paths for lun in new}):
+            wwids = [lun.wwid for lun in new if lun.paths == paths]
+            luns = f"LUN {wwids[0]}" if len(wwids) == 1 else f"{len(wwids)} LUNs, each"
+            tell(Step(node, f"found {luns} with {count(paths, 'path')}"))
         if added := [lun.new_paths for lun in scan.luns if lun.new_paths]:
             tell(Step(node, f"found {count(sum(added), 'new path')} to {count(len(added), 'known LUN')}"))
         for warning in scan.warnings:
@@ -102,7 +105,12 @@ async def _scan(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
         raise stop("scanning", errors, tell)
     allowed = (await config_files.read(store)).configuration.wwids
     warnings = {node: scan.warnings for node, scan in answers.items() if scan.warnings}
-    return Scanned(tuple(_new_or_unused_luns(answers, allowed, view)), tuple(answers), tuple(offline), warnings)
+    found = sorted(_new_or_unused_luns(answers, allowed, view), key=_order)
+    return Scanned(tuple(found), tuple(answers), tuple(offline), warnings)
+
+
+def _order(lun: Found) -> tuple[object, ...]:
+    return by_array(lun.array, min(lun.numbers, default=None), lun.wwid)
 
 
 async def _reexamine_stale_disks(view: live.Live, nodes: Nodes, scanned: Collection[str]) -> None:
@@ -135,7 +143,7 @@ def _new_or_unused_luns(
         for lun in scan.luns:
             seen.setdefault(lun.wwid, {})[node] = lun
     array_name = cache(view.fabric.array_name)
-    for wwid, by_node in sorted(seen.items()):
+    for wwid, by_node in seen.items():
         # a disk that one node sees may be its own, unless it was retired
         is_shared = len(by_node) > 1 or any(lun.retired for lun in by_node.values())
         is_unused = is_shared and not any(lun.has_map for lun in by_node.values())

@@ -102,6 +102,19 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     stalled: bool = False
     size_zero: bool = False
 
+    @property
+    def model(self) -> str:
+        """Vendor and product, as far as they are known."""
+        return " ".join(filter(None, (self.vendor, self.product)))
+
+    @property
+    def number(self) -> int | None:
+        """The namespace ID, or the lowest LUN number of its paths."""
+        if self.nvme:
+            return self.nvme.nsid
+        ends = (path.hctl.rpartition(":")[2] for group in self.path_groups for path in group.paths if path.hctl)
+        return min((int(end) for end in ends if end.isdecimal()), default=None)
+
 
 class Answer(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """The maps with the worst first. `answer`: maps, no-maps, or a word of Daemon. `reason`: why there are none.

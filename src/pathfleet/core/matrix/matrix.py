@@ -85,6 +85,11 @@ class LunHead(_Named, frozen=True, rename="kebab"):
         """The name for printed commands and the columns in a pipe, which does not depend on the LUN's use."""
         return self.name or self.alias or self.wwid
 
+    @property
+    def array_title(self) -> str | None:
+        """What an admin called its array, or else vendor and product."""
+        return self.array_label or self.array
+
 
 class Lun(LunHead, frozen=True, rename="kebab"):
     """A row. A node without a cell has no map of the LUN, and none is expected there."""

@@ -208,6 +208,11 @@ def in_order(names: Iterable[str]) -> list[str]:
     return sorted(names, key=natural)
 
 
+def by_array(array: str | None, number: int | None, name: str) -> tuple[object, ...]:
+    """Return the sort key for lists of LUNs: by array, then by LUN number as on the array. Unknown ones are last."""
+    return not array, natural(array or ""), number is None, number or 0, natural(name)
+
+
 def is_disk(text: str) -> bool:
     """Return whether a text can name a disk or partition, such as `sdc` or a link in /dev/disk."""
     return bool(re.fullmatch(r"(?i)(/dev/)?((sd|x?vd|dasd)[a-z]+[0-9]*|nvme[0-9np]+)|/dev/disk/[^\0]+", text.strip()))

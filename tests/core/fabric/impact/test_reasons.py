@@ -217,7 +217,6 @@ def test_io_pauses_for_the_slowest_path_that_goes(pattern, pauses, pause):
     {
         "a fabric with switches": (TWO_ARRAYS, "fabric:A", []),
         "a controller": (n1(), "controller:array/1", []),
-        "one of two arrays": (TWO_ARRAYS, "array-port:array-a1", ["Virtual arrays"]),
         "no ALUA": (node("n1", fc(groups=(None, None))), "array-port:array-a1", ["The array does not tell"]),
         "an IP network": (node("n1", iscsi()), "fabric:A", ["Hosts cannot see Ethernet"]),
         "VLANs": (second_address(physical=ETH0), FIRST_ADDRESS, ["All addresses and VLANs"]),

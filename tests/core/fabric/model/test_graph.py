@@ -121,7 +121,7 @@ def test_the_letters_of_an_admin_outlast_a_wrong_cable():
 def test_joined_arrays_share_their_controllers():
     nodes = [node("n1", fc(array="svm1") + fc(array="svm2"), {"a": "uuuu----", "b": "----u-u-"})]
     apart = asked(nodes, "controller:svm1/1")
-    assert (apart.answer, "fabric join" in apart.limits[0]) == ("without-spare", True)
+    assert apart.answer == "without-spare"
     joined = edits.joined(build(nodes), ["svm1", "array:svm2"])
     assert {asked(nodes, f"controller:{name}/1", notes=joined).answer for name in ("svm1", "svm2")} == {"no"}
     assert asked(nodes, "controller:svm1/1", notes=edits.split(build(nodes, joined), "svm2")) == apart

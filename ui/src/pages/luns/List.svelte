@@ -4,7 +4,7 @@
   import Table from "../../components/Table.svelte";
   import { bytes, keyword } from "../../lib/format";
   import { link, lunLink, route } from "../../lib/route.svelte";
-  import { byLabel, status } from "../../lib/status.svelte";
+  import { byArray, byLabel, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { finder } from "../../lib/typed";
   import { current } from "../configuration/current.svelte";
@@ -16,7 +16,7 @@
   const text = $derived(route.query.get("text") ?? "");
   const finds = $derived(finder(text));
   const wwids = $derived(new Set([...status.rows.keys(), ...Object.keys(current.index?.wwids ?? {})]));
-  const luns = $derived([...wwids].map(describe).sort((a, b) => byLabel(a.name, b.name)));
+  const luns = $derived([...wwids].map(describe).sort((a, b) => byArray(status.rows.get(a.wwid), status.rows.get(b.wwid)) || byLabel(a.name, b.name)));
   const rows = $derived(
     luns.filter(({ wwid, name, alias, head }) =>
       finds([wwid, name, alias, head?.array, head?.["array-label"], ...(head?.storages ?? [])].join(" ")),

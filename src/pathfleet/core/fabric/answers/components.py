@@ -27,7 +27,7 @@ from pathfleet.core.fabric.model.naming import (
 from pathfleet.core.fabric.model.parts import AT_NODE, DIRECT, DIRECT_CABLES, ConnectionSet
 from pathfleet.core.report.fabric import Target
 from pathfleet.core.report.notes import OnDemandOffer, port_name
-from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.typed_names import in_order, natural
 from pathfleet.core.text.words import listed
 
 PartState = Literal["up", "partly", "down", "isolated", "unsteady", "unknown"]
@@ -365,16 +365,27 @@ def listing(
     states = _PartStates(graph, causes)
     ids_in_maintenance = {part.id for _window, part in graph.held}
     fabrics = [part for part in graph.parts.values() if part.kind == "fabric"]
-    for part_id in in_order(graph.parts):
-        part = graph.parts[part_id]
-        if part.kind in ("connection", "access"):
-            continue
+    parts = (part for part in graph.parts.values() if part.kind not in ("connection", "access"))
+    for part in sorted(parts, key=lambda part: _list_order(part, graph, names)):
         state = states.text(part) if for_people else states.state(part)
         if part.id in ids_in_maintenance:
             state += ",maintenance"
         letters = ",".join(fabric.name for fabric in fabrics if fabric.through & part.through)
         name, details = _labeled(part, graph, names) if with_labels else (part.id, _description(part, graph, names))
         yield part.kind, name, state, letters or "-", details or "-"
+
+
+def _list_order(part: Part, graph: Graph, names: Names) -> tuple[object, ...]:
+    """Return a sort key by which arrays, fabrics and nodes are each followed by their own parts."""
+    if part.kind == "array-port":
+        array = graph.array_of[part.name]
+        above = controller_behind(graph.targets[part.name], graph) or f"array:{array}"
+        return 0, natural(names.array(array)), natural(above), natural(part.name)
+    if part.kind in ("array", "controller"):
+        return 0, natural(names.array(part.of or part.name)), natural(part.id)
+    if part.node:
+        return 2, natural(part.node), part.kind != "node", part.kind, natural(_labeled(part, graph, names)[0])
+    return 1, natural(part.of or part.name), natural(part.id)
 
 
 def _labeled(part: Part, graph: Graph, names: Names) -> tuple[str, str]:

@@ -79,7 +79,7 @@ def effect(san: SanState, part_names: Iterable[str], *, partner_online: bool = F
     result = _with_idle_luns(result, san, names)
     result = with_reboots(result, san.nodes.rebooting(parts, san.graph), names)
     result = guest_moves.with_destinations(san, result, parts)
-    return replace(result, limits=tuple(_limits(san, result)))
+    return replace(result, limits=tuple(_limits(san, result, parts)))
 
 
 def _verdict(san: SanState, parts: Sequence[Part]) -> Impact:
@@ -129,7 +129,7 @@ def _store_doubt(san: SanState, parts: Sequence[Part]) -> str | None:
     return san.notes_trouble if has_shared_part else None
 
 
-def _limits(san: SanState, result: Impact) -> Iterator[str]:
+def _limits(san: SanState, result: Impact, parts: Iterable[Part]) -> Iterator[str]:
     """Yield a sentence for each thing that an answer leaves out.
 
     A forgotten node is one that an admin has removed from the store. Guests may still run there.
@@ -140,9 +140,28 @@ def _limits(san: SanState, result: Impact) -> Iterator[str]:
     for node in in_order(removed_nodes):
         users = listed(san.inputs.last_users[node])
         yield f"This leaves out {users} on the forgotten node {node}. Verify that it is off."
+    if any(_may_share_hardware(san, part) for part in parts):
+        yield "Virtual arrays on the same hardware count as separate ones until `pathfleet fabric join` joins them."
     yield from result.limits
     if san.notes_trouble:
         yield f"pathfleet {san.notes_trouble}"
+
+
+def _may_share_hardware(san: SanState, part: Part) -> bool:
+    """Return whether a part belongs to an array, and another array can be of the same vendor."""
+    if part.kind not in ("array", "controller", "array-port"):
+        return False
+    array = san.graph.array_of[part.name] if part.kind == "array-port" else part.of or part.name
+    vendor = _vendor(san, array)
+    others = {_vendor(san, other) for other in set(san.graph.array_of.values()) - {array}}
+    return bool(others) if vendor is None else not others.isdisjoint((vendor, None))
+
+
+def _vendor(san: SanState, array: str) -> str | None:
+    model = san.names.arrays.get(array)
+    if not model or array.startswith("nqn."):  # a vendor can have another name over NVMe
+        return None
+    return model.partition(" ")[0].casefold()
 
 
 def _guests_of_silent_nodes(san: SanState, result: Impact) -> tuple[str, ...]:

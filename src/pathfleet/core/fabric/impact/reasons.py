@@ -127,10 +127,6 @@ def limits(removal: Removal) -> Iterator[str]:
 
 def _array_limits(graph: Graph, parts: Sequence[Part]) -> Iterator[str]:
     """Yield the limits for arrays, their controllers and their ports."""
-    kinds = {part.kind for part in parts}
-    has_several_arrays = len(set(graph.array_of.values())) > 1
-    if has_several_arrays and kinds & {"controller", "array", "array-port"}:
-        yield "Virtual arrays on the same hardware count as separate ones until `pathfleet fabric join` joins them."
     if any(part.kind == "array-port" and graph.targets[part.name].group is None for part in parts):
         yield (
             "The array does not tell which ports share a controller. For work on a controller, name all its ports,"

@@ -15,7 +15,7 @@ from pathfleet.core.report.cause_users import UsedDisk
 from pathfleet.core.report.fabric import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE, Initiator, portal_of
 from pathfleet.core.report.notes import LUN, labeled, port_name
 from pathfleet.core.report.users import Users
-from pathfleet.core.text.typed_names import in_order, natural
+from pathfleet.core.text.typed_names import natural
 from pathfleet.core.text.words import listed
 
 #: The reason of a gap: a node reports its connections, but not which LUNs use them.
@@ -285,17 +285,18 @@ def ports_of(part: Part, graph: Graph, names: Names, *, with_addresses: bool = T
     connections = [graph.connections[number] for number in members(part.through)]
     targets = {connection.target for connection in connections}
     if part.kind == "controller":
-        return _target_labels(targets, names)
+        return _target_labels(targets, graph, names)
     initiators = {(connection.node, connection.initiator) for connection in connections}
     targets_at_switch = [port for port in targets if str(graph.targets[port].switch) == part.name]
     initiators_at_switch = [port for port in initiators if str(graph.initiators[port].switch) == part.name]
     of_nodes = _initiator_labels(initiators_at_switch, graph, names, with_addresses=with_addresses)
-    return _target_labels(targets_at_switch, names) + of_nodes
+    return _target_labels(targets_at_switch, graph, names) + of_nodes
 
 
-def _target_labels(ports: Iterable[str], names: Names) -> list[str]:
-    """Return the addresses of target ports in order, each with the name that an admin gave to it."""
-    return [labeled(port_name(portal_of(port)), names.own.get(f"array-port:{port}")) for port in in_order(ports)]
+def _target_labels(ports: Iterable[str], graph: Graph, names: Names) -> list[str]:
+    """Return the addresses of target ports by array, each with the name that an admin gave to it."""
+    ordered = sorted(ports, key=lambda port: (natural(names.array(graph.array_of[port])), natural(port)))
+    return [labeled(port_name(portal_of(port)), names.own.get(f"array-port:{port}")) for port in ordered]
 
 
 def _initiator_labels(ports: Iterable[OfNode], graph: Graph, names: Names, *, with_addresses: bool) -> list[str]:
