@@ -61,9 +61,9 @@ async def _ask(site, truth, ranges):
 
 
 def _moments(truth, whole_range):
-    """Return the middle of each flood, a time before it, and the middle of each long time without some agent."""
+    """Return a time before each flood, and the middle of each turn and each long time without some agent."""
     floods = [span for wwid in sorted(truth.luns) for span in truth.times("flooded", wwid)]
     gaps = {gap for host in truth.hosts for gap in minus([whole_range], truth.times("measured", host))}
     long_gaps = sorted((start, end) for start, end in gaps if end - start > 600)
-    middles = [(start + end) / 2 for start, end in (*floods, *long_gaps)]
+    middles = [(start + end) / 2 for start, end in (*truth.turns(), *long_gaps)]
     return [int(moment) for moment in (*middles, *(start - 150 for start, _ in floods))]

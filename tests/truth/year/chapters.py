@@ -7,8 +7,9 @@
 `test_year.py` plays each chapter alone for some days, and all of them within the whole year.
 """
 
-from tests.truth.year import stopped_agents
+from tests.truth.year import neighbors, stopped_agents
 
 CHAPTERS = {
+    "neighbors": neighbors,
     "stopped-agents": stopped_agents,
 }

@@ -204,7 +204,7 @@ def _slow_times(truth, report, since, until):
         true = minus([(since, until)], truth.times("measured", host))
         yield from _other_spans(f"the time without latencies of {host}", stated, true, _UNMEASURED_EDGE_SECONDS)
     for slow in times:
-        culprits = _culprits(truth, slow["start"], slow["end"])
+        culprits = _culprits(truth, slow["start"] + _SLOW_EDGE_SECONDS, slow["end"] - _SLOW_EDGE_SECONDS)
         yield from _differs(f"the source of the load at {_shown(slow['start'])}", _blamed(slow), culprits)
 
 
@@ -219,7 +219,8 @@ def _top(truth, answer, guest, moment):
         yield f"the state is {answer['state']}, but it was slow"
     else:
         slow = answer["time"]
-        yield from _other_spans("the slow time", [(slow["start"], slow["end"])], floods, _SLOW_EDGE_SECONDS)
+        turn = [(start, end) for start, end in truth.turns() if start <= moment < end]
+        yield from _other_spans("the slow time", [(slow["start"], slow["end"])], turn, _SLOW_EDGE_SECONDS)
         yield from _differs("the source of the load", _blamed(slow), _culprits(truth, moment, moment + 1))
         if not clipped(truth.times("flooded", slow["diagnosis"]["wwid"]), moment, moment + 1):
             yield f"the LUN {slow['diagnosis']['wwid']} was not slow"

@@ -54,6 +54,10 @@ class Truth:
         self.link_errors = []
         self.notes = defaultdict(list)
 
+    def turns(self):
+        """Return the spans in which one guest was flooding."""
+        return [span for guest in sorted(self.guests) for span in self.times("flooding", guest)]
+
     def times(self, state, subject=None):
         return union(self.spans[state, subject])
 
