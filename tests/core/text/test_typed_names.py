@@ -2,10 +2,12 @@
 
 import re
 import time
+from zoneinfo import ZoneInfo
 
 import pytest
 
 from pathfleet.core.text import quantities, typed_names
+from pathfleet.core.text.zones import in_zone
 from pathfleet.errors import BadRequest, BadValue
 
 NAA = "600a0980aaaa00000000000000000001"
@@ -149,3 +151,9 @@ def test_an_end_is_after_a_duration_or_a_whole_day(noon):
     hours = {"2h": 2, "14:00": 2, "today": 12, "2026-12-25": 36}
     assert {text: (quantities.end(text, noon) - noon) / 3600 for text in hours} == hours
     assert quantities.end("9999-12-31", noon) == 253402297200
+
+
+def test_times_are_read_in_the_zone_of_the_reader(noon):
+    with in_zone(ZoneInfo("America/New_York")):
+        assert quantities.moment("2026-07-01 08:00", noon) == quantities.moment("2026-07-01 12:00 UTC", noon)
+        assert quantities.end("2026-11-01", noon) - quantities.moment("2026-11-01", noon) == 25 * 3600

@@ -18,9 +18,10 @@
   const query: Partial<Record<(typeof FIELDS)[number], string>> = $derived(
     Object.fromEntries([...route.query].filter(([name]) => FIELDS.some((field) => field === name))),
   );
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   // a report states its time, so it stays as it is while it is read or printed
   const report = follow((query, signal) => get("/cluster/multipath/report/page", { query, signal, seconds: 120 }), {
-    query: () => query,
+    query: () => ({ ...query, zone, "utc-offset": -new Date().getTimezoneOffset() }),
     state: NO_EVENT,
     every: Infinity,
   });
@@ -39,7 +40,7 @@
     const form = new FormData(event.currentTarget);
     const typed = FIELDS.map((name) => [name, String(form.get(name)).trim()] as const);
     if (typed.every(([name, value]) => value === (query[name] ?? ""))) void report.ask();
-    else route.set(Object.fromEntries(typed));
+    else location.hash = link(["report"], Object.fromEntries(typed.filter(([, value]) => value)));
   }
 </script>
 
@@ -51,13 +52,14 @@
   <form class="controls" {onsubmit}>
     {#each FIELDS as name (name)}
       {const list = $derived(name === "component" ? id : undefined)}
-      <Input {name} {list} label={t.labels[name]} placeholder={t.examples[name]} value={query[name] ?? ""} />
+      <Input {name} {list} size={24} label={t.labels[name]} placeholder={t.examples[name]} value={query[name] ?? ""} />
     {/each}
     <Button type="submit" disabled={report.asking}>{t.show}</Button>
     <datalist {id}>
       {#each parts?.values() ?? [] as part (part.id)}<option value={part.id} label={title(part, parts!)}></option>{/each}
     </datalist>
   </form>
+  <p class="dim">{t.zone(zone)}</p>
   {#if report.why}<Notice kind="error" title={t.unread} why={report.why} />{/if}
   {#if report.found}
     <div class="card report" {@attach showing(report.found)}></div>

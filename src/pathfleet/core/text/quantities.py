@@ -9,6 +9,7 @@ from datetime import datetime, timedelta
 from fractions import Fraction
 from typing import Final
 
+from pathfleet.core.text.zones import READER_ZONE
 from pathfleet.errors import BadValue
 
 #: A comma is no decimal sign, because `1,500G` has two readings.
@@ -104,15 +105,17 @@ def duration_text(seconds: int) -> str:
 def moment(text: str, now: int, *, parameter: str = "since") -> int:
     """Return the epoch seconds of a time, or of a duration before `now`. Raises BadValue.
 
-    A time without a zone is local time.
+    A time without a zone is in that of the reader.
     """
     plain = " ".join(text.split())
     if (seconds := duration(plain.removeprefix("-").removesuffix(" ago"))) is not None:
         return max(now - seconds, 0)
     if re.fullmatch(r"@[0-9]{1,13}|[0-9]{9,11}", plain) and int(plain.lstrip("@")) < 1 << 40:
         return int(plain.lstrip("@"))
+    zone = READER_ZONE.get()
     try:
-        return max(int(_date(plain, datetime.fromtimestamp(now)).timestamp()), 0)  # noqa: DTZ006
+        typed = _date(plain, datetime.fromtimestamp(now, zone))
+        return max(int(typed.replace(tzinfo=typed.tzinfo or zone).timestamp()), 0)
     except (ValueError, OverflowError):
         raise BadValue(parameter, text, _TIMES) from None
 
@@ -136,11 +139,18 @@ def start(text: str, now: int) -> int:
 
 def end(text: str, now: int) -> int:
     """Return the epoch seconds of a time, of the end of a day, or of a duration after `now`. Raises BadValue."""
-    plain = text.strip().lower()
     if (seconds := duration(text.strip())) is not None:
         return now + seconds
-    is_day = plain in _DAYS or re.fullmatch(r"[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}", plain)
-    return moment(text, now, parameter="until") + (86400 if is_day else 0)
+    typed = moment(text, now, parameter="until")
+    if is_day(text):  # summer time begins and ends before 06:00
+        return moment(f"{text} 06:00", now, parameter="until") + 18 * 3600
+    return typed
+
+
+def is_day(text: str) -> bool:
+    """Return whether a text names a day without a time."""
+    plain = text.strip().lower()
+    return plain in _DAYS or bool(re.fullmatch(r"[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}", plain))
 
 
 def _date(text: str, now: datetime) -> datetime:

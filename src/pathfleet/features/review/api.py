@@ -5,7 +5,9 @@ from __future__ import annotations
 import time
 from collections.abc import Awaitable
 from contextlib import suppress
+from datetime import timedelta, timezone, tzinfo
 from typing import Annotated, Final, TypeVar
+from zoneinfo import ZoneInfo
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
@@ -19,8 +21,10 @@ from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.report.notes import labeled
 from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.text import quantities
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
+from pathfleet.core.text.zones import in_zone
 from pathfleet.errors import NotFound, PathfleetError, StoreError
 from pathfleet.features.failover.api import failovers
 from pathfleet.features.history.api import days
@@ -50,6 +54,16 @@ class ReportQuery(Struct, frozen=True):
     until: Moment = None
 
 
+class PageQuery(ReportQuery, frozen=True, rename="kebab"):
+    """Times are read and shown in the `zone`, such as `Europe/Vienna`, and a date as `until` includes that day.
+
+    `utc-offset` is in minutes, and stands for a zone that the node lacks. Without a zone, that of the node applies.
+    """
+
+    zone: Annotated[str, Meta(max_length=100)] | None = None
+    utc_offset: Annotated[int, Meta(gt=-1440, lt=1440)] = 0
+
+
 @operation(
     "GET", "/cluster/multipath/report", needs=Role.AUDITOR, summary="A report on the SAN for a range", tag="cluster"
 )
@@ -61,11 +75,23 @@ async def report(call: Call, query: ReportQuery) -> SanReport:
 @operation(
     "GET", "/cluster/multipath/report/page", needs=Role.AUDITOR, summary="The report for the web UI", tag="internal"
 )
-async def report_page(call: Call, query: ReportQuery) -> ReportPage:
+async def report_page(call: Call, query: PageQuery) -> ReportPage:
     """Return what `pathfleet report --html` writes."""
     from pathfleet.features.review.core.page import page  # noqa: PLC0415 - an idle agent does not need it
 
-    return page(await _made(call, query))
+    with in_zone(_zone(query)):
+        if isinstance(query.until, str) and quantities.is_day(query.until):
+            query = replace(query, until=quantities.end(query.until, int(time.time())))
+        return page(await _made(call, query))
+
+
+def _zone(query: PageQuery) -> tzinfo | None:
+    if not query.zone:
+        return None
+    try:
+        return ZoneInfo(query.zone)
+    except (KeyError, ValueError, OSError):  # browsers use old names such as Asia/Calcutta, which Debian 13 lacks
+        return timezone(timedelta(minutes=query.utc_offset))
 
 
 async def _made(call: Call, query: ReportQuery) -> SanReport:

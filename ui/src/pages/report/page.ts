@@ -24,7 +24,7 @@ export const showing = (page: ReportPage) => (host: HTMLElement) => {
 export function download(page: ReportPage): void {
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([page.file], { type: "text/html" }));
-  link.download = "pathfleet-report.html";
+  link.download = page.name;
   link.click();
   URL.revokeObjectURL(link.href);
 }

@@ -7,6 +7,7 @@ from typing import Final
 
 from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.text.words import and_more, count, listed
+from pathfleet.core.text.zones import READER_ZONE
 from pathfleet.features.history.core.document import STUCK
 from pathfleet.features.history.core.incidents.document import SKEW_SECONDS, TOGETHER_SECONDS, Incident, IncidentHarm
 
@@ -24,8 +25,8 @@ def duration(seconds: int) -> str:
 
 
 def moment(seconds: int, form: str = "%Y-%m-%d %H:%M %Z") -> str:
-    """Return a local time with its zone."""
-    return datetime.fromtimestamp(seconds, UTC).astimezone().strftime(form)
+    """Return a time in the zone of the reader, which it names."""
+    return datetime.fromtimestamp(seconds, UTC).astimezone(READER_ZONE.get()).strftime(form)
 
 
 def clock(seconds: int, start: int) -> str:

@@ -76,9 +76,10 @@ class PageElement(Struct, frozen=True):
 
 
 class ReportPage(Struct, frozen=True):
-    """A report as an HTML `file`. The web UI may not parse markup, so it gets the `body` and the `style` apart."""
+    """A report as an HTML `file` with a `name`. The web UI may not parse markup, so it gets `body` and `style` too."""
 
     file: str
+    name: str
     body: PageElement
     style: str
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 from html import escape
 from typing import Final
@@ -36,6 +37,12 @@ path { fill: var(--accent, #1f5f9e); }
 th, .short { white-space: nowrap; }
 td:not(.short) { min-width: 9rem; }
 @media screen { section { overflow-x: auto; } }
+@media screen and (max-width: 720px) {
+  thead { display: none; }
+  tr { display: flex; flex-wrap: wrap; gap: 0 1rem; padding: 0.3rem 0; border-top: 1px solid var(--line, #dfe3e7); }
+  td { padding: 0; border: 0; }
+  td::before { content: attr(data-label) " "; color: var(--text-dim, #56616b); }
+}
 @media print {
   article { max-width: none; padding: 0; color-scheme: light; color: #000; font-size: 9pt; }
   h2 { break-after: avoid; }
@@ -63,7 +70,8 @@ def page(report: SanReport) -> ReportPage:
 <main>{_markup(body)}</main>
 </html>
 """
-    return ReportPage(file, body, _STYLE)
+    words = re.findall(r"\w+", worded.title)
+    return ReportPage(file, f"pathfleet-report-{'-'.join(words)}.html", body, _STYLE)
 
 
 def _element(tag: str, *children: PageElement | str, **attributes: str) -> PageElement:
@@ -92,12 +100,12 @@ def _block(block: Block) -> PageElement:
 
 def _table(table: Table) -> PageElement:
     head = _element("tr", *(_element("th", text, scope="col") for text in table.heads))
-    rows = (_element("tr", *map(_cell, row)) for row in table.rows)
+    rows = (_element("tr", *map(_cell, table.heads, row)) for row in table.rows)
     return _element("table", _element("thead", head), _element("tbody", *rows))
 
 
-def _cell(text: str) -> PageElement:
-    return _element("td", text, class_="short" if len(text) <= _SHORT else "")
+def _cell(head: str, text: str) -> PageElement:
+    return _element("td", text, class_="short" if len(text) <= _SHORT else "", data_label=head)
 
 
 def _bars(chart: Bars) -> PageElement:

@@ -8,6 +8,7 @@ from typing import Final
 
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.text.words import and_more, count, listed
+from pathfleet.core.text.zones import READER_ZONE
 from pathfleet.features.failover.core.evidence import pause_text
 from pathfleet.features.history.core.words import moment
 from pathfleet.features.review.core import past_sections as past
@@ -61,6 +62,8 @@ def _shortened(pieces: Iterator[Block | Detail], most: int, *, is_brief: bool) -
 def _coverage(report: SanReport) -> Iterator[Block | Detail]:
     yield from past.recorded(report)
     yield from (f"Warning: {warning}" for warning in report.warnings)
+    if zone := READER_ZONE.get():
+        yield f"Times are in the zone {zone}."
     yield Detail(f"Made on {report.node} at {moment(report.time)}.")
 
 
