@@ -6,9 +6,10 @@ import time
 from typing import TypeVar
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet import __version__
-from pathfleet.cluster.config import config_files, effects
+from pathfleet.cluster.config import config_files, effects, revert
 from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.config.review import OnNodes, Review
 from pathfleet.core.config import configuration, renames
@@ -186,3 +187,21 @@ async def test_a_confirmation_ends_with_the_alias() -> None:
         plan, _ = await reviewed(nodes, configuration.add_wwid("", LUN), store)
         await config_files.write(store, plan)
         assert (await reviewed(nodes, ALIAS, store))[1].renames == seen.renames
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_danger"),
+    [
+        pytest.param(maps(lun="db"), maps(lun="db"), False, id="local files keep the maps"),
+        pytest.param(maps(lun="db"), replace(maps(lun="db"), owned=(LUN,)), True, id="one map needs the entry"),
+        pytest.param(maps(lun="db"), Unreachable("no reply"), True, id="a node is unknown"),
+        pytest.param(maps(), maps(), True, id="no map shows that it would stay"),
+    ],
+)
+async def test_a_revert_endangers_a_storage_unless_its_maps_stay(first, second, is_danger):
+    async with store_of("a", "b") as store:
+        await config_files.write(store, await config_files.plan(store, lambda _: configuration.add_wwid("", LUN)))
+        storages = f"multipath: san\n\nlvm: vg1\n\tvgname vg1\n\tbase san:{LUN}\n\tshared 1\n"
+        await store.swap("storage.cfg", storages.encode(), None)
+        changed = await effects.preview(store, Nodes({"a": first, "b": second}), await revert.plan(store, 1))
+    assert any("remove the storage first" in danger for danger in changed.plan.dangers) == is_danger

@@ -27,7 +27,7 @@ from pathfleet.core.text.plan import ChangePlan
 class Harm(Struct, frozen=True):
     """What a change does to the users of maps. `disturbs`: it alters the I/O of a map that may be in use.
 
-    `bad_time`: the reasons not to make it now.
+    `bad_time`: the reasons not to make it now. `kept`: the LUNs whose maps stay on all nodes without an entry.
     """
 
     dangers: tuple[str, ...] = ()
@@ -35,6 +35,7 @@ class Harm(Struct, frozen=True):
     affected: tuple[str, ...] = ()
     disturbs: bool = False
     bad_time: tuple[str, ...] = ()
+    kept: frozenset[str] = frozenset()
 
 
 def decide(

@@ -144,11 +144,11 @@ async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:
     )
 
 
-async def dangers_of(store: Store, before: Current, after: Current) -> tuple[str, ...]:
-    """Return the harm of the entries that a change removes or adds. Raises StoreError."""
+async def dangers_of(store: Store, before: Current, after: Current, kept: Collection[str] = ()) -> tuple[str, ...]:
+    """Return the harm of the entries that a change removes or adds. The maps of `kept` stay. Raises StoreError."""
     from pathfleet.cluster.view import live  # noqa: PLC0415 - commands that only read the files need no view
 
-    dangers = await storages_losing_luns(store, before, after)
+    dangers = await storages_losing_luns(store, before, after, kept)
     if added := after.configuration.wwids.keys() - before.configuration.wwids.keys():
         demand = (await live.look(store)).view.examined(time.time()).demand
         dangers += tuple(
@@ -158,9 +158,11 @@ async def dangers_of(store: Store, before: Current, after: Current) -> tuple[str
     return dangers
 
 
-async def storages_losing_luns(store: Store, before: Current, after: Current) -> tuple[str, ...]:
+async def storages_losing_luns(
+    store: Store, before: Current, after: Current, kept: Collection[str] = ()
+) -> tuple[str, ...]:
     """Return the danger for each storage whose LUN a change removes from the allowlist. Raises StoreError."""
-    removed = before.configuration.wwids.keys() - after.configuration.wwids.keys()
+    removed = before.configuration.wwids.keys() - after.configuration.wwids.keys() - {*kept}
     used = await users(store) if removed else {}
     return tuple(
         f"storage {', '.join(used[wwid])} uses LUN {wwid}, which would lose its settings or its map;"

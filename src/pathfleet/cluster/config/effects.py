@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster.client.node_tasks import Nodes, ask
-from pathfleet.cluster.config import change_plan, map_users
+from pathfleet.cluster.config import change_plan, config_files, map_users
 from pathfleet.cluster.config.change_plan import Harm
 from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.config.review import HiddenOn, OutrankedOn, ReplacedOn, Review, ValuesOn, together
@@ -84,6 +84,9 @@ async def preview(
     diff = await asyncio.to_thread(plan.diff)
     review, harm = await _examine(store, nodes, plan, naming)
     after = plan.after
+    # after the revert of an import, the nodes' own files provide the maps of storages again
+    if plan.reverts is not None and not review.unknown and not after.proxmox_configures:
+        plan = replace(plan, dangers=await config_files.dangers_of(store, plan.before, after, harm.kept))
     offer = [_IMPORT] if review.replaced and not plan.is_import else []
     warnings = *plan.warnings, *map(str, review.replaced), *offer, *review.warnings
     chosen = choose(review) if choose else review.renames
@@ -142,7 +145,15 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
         values=_changed_values(setups, by_node),
         unlisted=_unlisted(plan, setups),
     )
-    return review, replace(harm, bad_time=bad_time.reasons)
+    return review, replace(harm, bad_time=bad_time.reasons, kept=_kept_by_local_files(setups, by_node))
+
+
+def _kept_by_local_files(setups: Mapping[str, Setup], by_node: Mapping[str, Effects]) -> frozenset[str]:
+    """Return the LUNs that have a map, which no node owes to the allowlist or loses by the change."""
+    mapped = frozenset(wwid for setup in setups.values() for wwid in setup.names.maps)
+    owned = {wwid for setup in setups.values() for wwid in setup.owned}
+    hidden = {wwid for there in by_node.values() for wwid in there.hidden}
+    return mapped - owned - hidden
 
 
 def _added_on_one_node(plan: Plan, nodes_by_lun: Mapping[str, set[str]]) -> dict[str, str]:
