@@ -33,7 +33,7 @@ _WAIT_SECONDS: Final = 30.0
 
 async def edit_by_admin(store: Store, live: Live, edit: Callable[[Graph], Notes], consent: Consent) -> None:
     """Plan an admin's edit and store it. Raises what `change` does, and Refused."""
-    plan_of = partial(plan_edit, namesakes=partial(namesakes, live.view))
+    plan_of = partial(plan_edit, names=live.fabric.names, namesakes=partial(namesakes, live.view))
 
     def checked(graph: Graph) -> Notes:
         edited = edit(graph)

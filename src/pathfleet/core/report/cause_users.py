@@ -112,7 +112,8 @@ class AffectedUser(Struct, frozen=True):
 class Destinations(Struct, frozen=True):
     """The other nodes that are `able` to reach all LUNs of a guest now, that are `unable` to, and that are `unknown`.
 
-    It covers only multipath. `reasons` has a word by node, such as `no-path`; for an able one it can be `last-path`.
+    It covers only multipath. `reasons` has a word by node, such as `no-path`; an able one can have `last-path`
+    or `fewer-paths`.
     """
 
     guest: str

@@ -7,6 +7,7 @@ from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.answers.edit_plans import plan_edit
 from pathfleet.core.fabric.causes.flapping import KEPT_SECONDS
 from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
 from pathfleet.core.report import notes
 from pathfleet.core.report.fabric import Outage
 from pathfleet.core.report.notes import Notes
@@ -128,7 +129,8 @@ def test_luns_on_demand_are_declared_for_an_array_or_the_cluster():
 
 
 def planned(graph, edit, *arguments, namesake=None, **options):
-    return plan_edit(graph.notes, edit(graph, *arguments, **options), lambda *_: namesake)
+    names = Names({}.get, {"x": "ACME Flash"}, {"array:y": "vault"})
+    return plan_edit(graph.notes, edit(graph, *arguments, **options), names, lambda *_: namesake)
 
 
 @pytest.mark.parametrize(
@@ -150,7 +152,7 @@ def test_an_edit_that_is_done_is_no_change(edit, arguments):
     ("edit", "arguments", "change"),
     [
         (edits.lettered, ("A", "Z"), "fabric A becomes fabric Z"),
-        (edits.joined, (["x", "y"],), "treat array:y as a part of array:x"),
+        (edits.joined, (["x", "y"],), "treat array vault as a part of array ACME Flash"),
         (edits.named, ("x", "left"), "give array:x the name left"),
         (edits.on_demand, ("x",), "expect the LUNs of array:x only while something uses them"),
         (edits.replaced, ("x", 5), "stop counting the past losses of array:x"),

@@ -44,7 +44,8 @@ def reason_against(target, guest=VM, **options):
     [
         pytest.param({}, "able", None, id="healthy"),
         pytest.param({"luns": {"lun": "uddd"}}, "able", "last-path", id="one path left"),
-        pytest.param({"luns": {"lun": "usdd"}}, "able", None, id="a standby spare"),
+        pytest.param({"luns": {"lun": "usdd"}}, "able", "fewer-paths", id="a standby spare"),
+        pytest.param({"luns": {"lun": "uudd"}}, "able", "fewer-paths", id="half of the paths"),
         pytest.param({"luns": {"lun": "dddd"}}, "unable", "no-path", id="all paths failed"),
         pytest.param({"luns": OTHER_LUN}, "unable", "no-map", id="not mapped"),
         pytest.param({"details": flagged(Flag.SUSPENDED)}, "unable", "stalled", id="suspended"),

@@ -55,6 +55,7 @@ _REASONS: Final[Mapping[str, _Reason]] = {
     "detached": _Reason(None, "the array of a detached disk is not known"),
     "luns-unknown": _Reason(None, "not all LUNs of the guest are known"),
     "last-path": _Reason(True, "one path"),
+    "fewer-paths": _Reason(True, "degraded"),
     "": _Reason(True, ""),
 }
 _RANKS: Final = {reason: rank for rank, reason in enumerate(_REASONS)}
@@ -140,6 +141,8 @@ class _Obstacles:
             reasons.append("stale-device")
         for wwid in guest.luns | guest.fixed | guest.detached:  # those in use, and those in its configuration
             reasons.append(self._lun_reason(wwid, guest, column))
+            if wwid in column.maps and column.maps[wwid].state == Health.DEGRADED:
+                reasons.append("fewer-paths")
             is_opened_by_name = wwid in guest.map_names and wwid in column.maps
             if is_opened_by_name and column.name_of(wwid) != guest.map_names[wwid]:
                 reasons.append("no-report" if column.doubt else "other-name")
