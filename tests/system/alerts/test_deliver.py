@@ -68,6 +68,7 @@ async def test_a_password_need_not_be_ascii(password: str, mails: int) -> None:
         ("json", 303, "/new", "declared"),
         ("json", 307, "/new", "sent"),
         ("json", 308, "/new", "sent"),
+        ("json", 404, "/new", "failed"),
     ],
 )
 async def test_a_redirect_that_drops_the_message_is_noticed(service, code, location, outcome) -> None:
@@ -86,6 +87,8 @@ async def test_a_redirect_that_drops_the_message_is_noticed(service, code, locat
             url += "&accept-redirect=yes"
         if outcome == "refused":
             assert f"redirects ({code})" in str(await here(url))
+        elif outcome == "failed":
+            assert str(await here(url)).endswith("Page not found (HTTP status 404)")
         else:
             assert await here(url) is None
 

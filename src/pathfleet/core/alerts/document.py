@@ -52,7 +52,7 @@ class RouteEntry(Struct, frozen=True, rename="kebab"):
 
 
 class Overview(Struct, frozen=True):
-    """All alerts, the worst first, and all notification targets. `trouble`: why no alerts are sent now.
+    """All alerts, the worst first, and all notification targets. `trouble`: why alerts are not sent as usual.
 
     `rollout`: how many nodes have applied a new configuration, while others wait for their turn.
     `unread`: the notification targets are unknown or old.

@@ -40,6 +40,8 @@ _SERVER_SECONDS: Final = 15.0
 #: A service that had less time until the deadline is not to blame. Apprise itself waits this long for a reply.
 _FAIR_SECONDS: Final = 4.0
 _REASON_LIMIT: Final = 300
+#: The end of a line such as `Page not found., error=404.`
+_APPRISE_STATUS: Final = re.compile(r"\.?,? error=([0-9]{3})\.?$")
 #: Options of Apprise that our own mail does not have.
 _NOT_FOR_MAIL: Final = frozenset(("cto", "emojis", "format", "optional", "overflow", "retry", "rto", "tz", "wait"))
 _OWN_HEADERS: Final = re.compile(
@@ -132,6 +134,7 @@ def _by_apprise(letter: Letter, progress: Progress) -> str | None:
             if send(url, service, message, progress):
                 return None
         reason = redirects[0] if redirects else log.getvalue().strip().rpartition("\n")[2]
+        reason = _APPRISE_STATUS.sub(r" (HTTP status \1)", reason)
         return reason or "the service did not accept the message"
 
 
