@@ -39,6 +39,10 @@ async def test_a_problem_shows_the_state_of_its_alert_and_the_routes_that_take_i
         await expect(problem).to_contain_text("Notification target ops: no alert sent yet")
     await expect(error).to_contain_text("Notification target pager")
     await expect(warning).not_to_contain_text("Notification target pager")
+    here.memory.lost = True
+    here.memory.stir()
+    await page.get_by_role("link", name="Alert settings").click()
+    await expect(page.get_by_text("Only outages are sent now:")).to_be_visible()
 
 
 @pytest.mark.long

@@ -388,6 +388,19 @@ async def test_nodes_without_luns_are_not_shown_as_healthy(page: Page) -> None:
         await accessible(page)
 
 
+async def test_degraded_luns_count_until_their_problem_arrives(page: Page) -> None:
+    async def without_problems(route: Route) -> None:
+        answer = await (await route.fetch()).json()
+        await route.fulfill(json={"data": answer["data"] | {"problems": []}})
+
+    await page.route("**/multipath/status", without_problems)
+    await page.route("**/multipath/events*", lambda _: None)
+    speeches = dict.fromkeys(scene.NODES, scene.Speech(scene.lost(scene.HEALTHY, 0, 2)))
+    async with site(name="pve1", memory=await scene.cluster(speeches)) as here:
+        await signed_in(page, here)
+        await expect(page.get_by_role("heading", name="1 LUN degraded")).to_be_visible()
+
+
 async def test_the_keyboard_focus_survives_scrolling(page: Page) -> None:
     maps = {f"36{place:031x}": scene.optimal(place) for place in range(300)}
     async with site(

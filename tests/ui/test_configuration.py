@@ -30,7 +30,11 @@ __all__ = ["here"]
 
 
 async def test_the_rollout_shows_its_progress_and_the_whole_error(here: Site, page: Page) -> None:
-    await as_admin(page, here, "defaults")
+    await signed_in(page, here, "#/start", token=here.tokens[Role.ADMIN])
+    step = page.get_by_role("region", name="Import the configuration")
+    await expect(step.get_by_role("status")).to_have_text("failed")
+    await expect(step).to_contain_text(f"The rollout failed on pve3: {REFUSAL}")
+    await page.goto(f"{here.url}/#/configuration/defaults")
     roll = page.get_by_role("region", name="Rollout")
     await expect(roll.get_by_role("status")).to_have_text("applied on 2 of 4 nodes")
     await expect(roll.get_by_role("listitem").filter(has_text="pve3")).to_contain_text(f"failed f00dfee {REFUSAL}")
@@ -59,6 +63,7 @@ async def test_drift_is_shown_by_node_and_keyword_with_errors_of_other_nodes(her
     await expect(rows.filter(has_text="fast_io_fail_tmo")).to_contain_text("not shown by multipathd")
     await expect(rows.filter(has_text="pve2")).to_contain_text("has published no API address")
     await expect(rows.filter(has_text="pve3")).to_contain_text(REFUSAL)
+    await expect(rows.filter(has_text="`")).to_have_count(0)
     await picture(page, "configuration-drift")
     await accessible(page)
 

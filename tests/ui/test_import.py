@@ -48,3 +48,8 @@ async def test_luns_of_one_node_are_left_out_by_their_checkboxes(page: Page, dem
         await dialog.get_by_role("button", name="Save and roll out").click()
     response = await saved.value
     assert (response.ok, response.request.post_data_json["without"]) == (True, [BOOT])
+
+    await expect(dialog).to_have_count(0)
+    await page.get_by_role("link", name="Import", exact=True).click()
+    await page.get_by_role("button", name="Import…").click()
+    await expect(added).to_have_text(f"cluster: added LUN {BOOT}")

@@ -64,6 +64,11 @@ async def test_joined_controllers_are_taken_out_together_until_they_are_split(pa
     async with site(name="pve1", memory=await stored()) as served:
         first, second, *_ = (each for each in (await live.look(served.store)).fabric.parts if "controller:" in each)
         await signed_in(page, served, f"#/fabric?part={first}|{second}", token=served.tokens[Role.ADMIN])
+        await page.get_by_role("button", name="Join hardware…").click()
+        await expect(plan(page, "Effects")).to_contain_text(
+            re.compile("treat controller 1 of array .+ and controller 2")
+        )
+        await page.get_by_role("button", name="Cancel").click()
         await submit(page, "Join hardware")
         await page.evaluate("part => { location.hash = `#/fabric?part=${part}` }", first)
         panel = page.get_by_label("Selected components")
@@ -216,9 +221,20 @@ async def test_a_failed_check_keeps_the_dialog_and_is_repeated(page):
 async def test_an_extension_shows_both_ends_and_never_shortens(page):
     async with site(name="pve1", memory=await stored()) as served:
         await choose(page, served, "switch:A/1")
+        dialog = page.get_by_role("dialog")
+        await page.get_by_role("button", name="Start maintenance…").click()
+        await dialog.get_by_label("Reason").fill(" ")
+        await dialog.get_by_role("button", name="Start maintenance").click()
+        await expect(dialog.get_by_label("Reason")).to_have_accessible_description(re.compile("printable characters"))
+        await dialog.get_by_label("Hours").fill("999")
+        await expect(dialog.get_by_role("alert")).to_have_text("Enter 0.25 to 168 hours.")
+        await dialog.get_by_role("button", name="Cancel").click()
+        await page.get_by_role("button", name="Start maintenance…").click()
+        await expect(dialog.get_by_label("Hours")).to_have_value("2")
+        await expect(dialog.get_by_label("Reason")).to_have_value("")
+        await dialog.get_by_role("button", name="Cancel").click()
         await submit(page, "Start maintenance", Reason="firmware", Hours="8")
         await page.get_by_role("button", name="Extend window…").click()
-        dialog = page.get_by_role("dialog")
         await expect(plan(page, "Effects")).to_have_text(re.compile("move the end of window 1 from .+ to .+"))
         await expect(dialog.get_by_label("Hours")).to_have_value("9")
         await picture(page, "job-extend")

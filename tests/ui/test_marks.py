@@ -61,3 +61,7 @@ async def test_the_fabric_shows_errors_on_sound_paths_and_their_end_is_no_repair
         title = page.get_by_role("link", name="No new errors: I/O")
         assert await title.evaluate(_IS_WHOLE)
         await picture(page, "quiet-errors")
+
+        await page.goto(f"{here.url}/#/guests/mail")
+        await expect(page.get_by_text("No known guest is called mail now")).to_be_visible()
+        await expect(page.get_by_role("region", name="Incidents in 7 days")).to_contain_text("No new errors: I/O")

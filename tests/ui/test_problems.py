@@ -317,6 +317,9 @@ async def test_it_fits_a_phone(page: Page, here: Site) -> None:
     await fits(page)
     await accessible_in_both_themes(page)
     await picture(page, "phone-problems-dark")
+    await page.get_by_role("link", name="Alert settings").click()
+    title = page.get_by_role("table", name="Silenced problems").get_by_role("rowheader")
+    assert (await title.bounding_box())["height"] < 45
 
 
 async def test_an_error_stands_above_the_harm_of_a_stopped_multipathd(page: Page) -> None:

@@ -141,6 +141,7 @@ async def test_the_forms_explain_what_they_cannot_send(here, form):
         ("json://localhost", "must start with"),
         ("http://localhost/?a=1&a=2", "repeats a parameter"),
         ("http://ann:s3cret@localhost/", "needs https://"),
+        ("http://localhost/?token=s3cret", "travels without TLS; write https://"),
     ):
         await enter(form, {"URL": url})
         await expect(form.get_by_role("alert")).to_contain_text(reason)

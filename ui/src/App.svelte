@@ -41,7 +41,10 @@
   });
 </script>
 
-<svelte:window onbeforeunload={(event) => unsaved() && event.preventDefault()} />
+<svelte:window
+  onhashchange={() => (accepting.problem = accepting.undoing = null)}
+  onbeforeunload={(event) => unsaved() && event.preventDefault()}
+/>
 
 {#if session.state === "in"}
   {#key session.who?.name}
@@ -60,7 +63,7 @@
               </details>
             </Notice>
           {:else}
-            {#each status.warnings as warning (warning)}<Notice kind="warning">{warning}</Notice>{/each}
+            {#each status.warnings as warning (warning)}<Notice kind="warning" why={warning} />{/each}
           {/if}
         </div>
       {/if}

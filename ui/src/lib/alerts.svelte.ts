@@ -15,6 +15,12 @@ export const alerts = {
   overview: new Question(() => get("/cluster/multipath/alerts"), { state: () => [status.warnings], every: 5000 }),
 };
 
+/** Return what a trouble means for alerts. Without the store, each node still sends its own outages. */
+export function troubleTitle({ routes, unread }: Schema["Overview"]): string {
+  const isStoreDown = status.problems.some(({ code }) => code === "store-unavailable" || code === "no-quorum");
+  return isStoreDown && (routes.length || unread) ? texts.alerts.onlyOutages : texts.alerts.trouble;
+}
+
 /** Return the alerts of a problem. One about several LUNs has an alert for each, or one for the cluster. */
 export function alertsOf({ id, code, cause, cells }: Problem, all: Alert[]): Alert[] {
   const subjects = cause || !cells.length ? [] : ["cluster", ...cells.flatMap(({ luns }) => luns)];

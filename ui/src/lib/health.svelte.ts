@@ -106,6 +106,10 @@ export function verdict(isLost: boolean): { sign: State | "info" | "maintenance"
   if (status.problems.some(isWindow)) return { sign: "maintenance", text: t.planned };
   if (status.all.some(({ mute, advice }) => mute && !advice)) return { sign: "info", text: t.onlyMuted };
   if (!status.rows.size) return { sign: "info", text: t.noLuns };
+  // problems follow the cells by up to a second
+  const worse = [...status.rows.values()].map(({ head }) => head["cluster-state"]).filter((state) => RANK[state] < RANK.unknown);
+  const worst = WORST_FIRST.find((state) => worse.includes(state));
+  if (worst && !status.problems.length) return { sign: worst, text: t.luns(worse.filter((state) => state === worst).length, worst) };
   const isOptimal = !status.warnings.length && [...byNode.values()].every(({ state }) => (state ?? "optimal") === "optimal");
   return { sign: isOptimal ? "optimal" : "info", text: status.gaps.length ? t.noneExamined : t.none };
 }

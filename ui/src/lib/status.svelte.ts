@@ -76,18 +76,25 @@ function nodesByLun(cells: Problem["cells"]): typeof NOWHERE {
 }
 
 /** Another such flag: the map has another size than on other nodes, or than its LUN. */
-export const SIZE_DIFFERS = "size differs";
+const SIZE_DIFFERS = "size differs";
+const ERROR_FLAGS = new Set([IO_ERRORS, SIZE_DIFFERS, ...Object.values(texts.cluster.errors)]);
 
-/** Return by WWID the nodes of the problems with these codes. */
-function placesOf(problems: Problem[], codes: string[]): ReadonlyMap<string, ReadonlySet<string>> {
-  return nodesByLun(
-    problems.filter(({ code, mute, advice }) => codes.includes(code) && !mute && !advice).flatMap((problem) => problem.cells),
-  );
+function flagOf({ code, severity, mute, advice }: Problem): string | undefined {
+  if (mute || advice) return undefined;
+  if (code === "size-differs" || code === "map-size-differs") return SIZE_DIFFERS;
+  return severity === "error" ? texts.cluster.errors[code] : undefined;
+}
+
+/** Return each such flag that occurs, with its nodes by WWID. */
+function errorsOf(problems: Problem[]): [flag: string, places: typeof NOWHERE][] {
+  const places = new Map([[IO_ERRORS, ioErrorsOf(problems)]]);
+  for (const [flag, alike] of Map.groupBy(problems, flagOf)) if (flag) places.set(flag, nodesByLun(alike.flatMap(({ cells }) => cells)));
+  return [...places].filter(([, luns]) => luns.size);
 }
 
 /** The state whose color and symbol a cell has. */
 export function lookOf(cell: Cell): State {
-  return cell.flags.includes(IO_ERRORS) || cell.flags.includes(SIZE_DIFFERS) ? "failed" : cell.state;
+  return cell.flags.some((flag) => ERROR_FLAGS.has(flag)) ? "failed" : cell.state;
 }
 
 const OF_LOST_PATHS = ["single-domain", "below-expected", "non-preferred-group", "queueing"];
@@ -151,21 +158,18 @@ export class Row {
   get flags(): Map<string, number> {
     const counts = new Map<string, number>();
     for (const node in this.cells) for (const flag of this.cells[node]!.flags) counts.set(flag, (counts.get(flag) ?? 0) + 1);
-    const failedOn = status.ioErrors.get(this.wwid);
-    if (failedOn) counts.set(IO_ERRORS, failedOn.size);
-    const differsOn = status.otherSizes.get(this.wwid);
-    if (differsOn) counts.set(SIZE_DIFFERS, differsOn.size);
+    for (const [flag, places] of status.errors) if (places.has(this.wwid)) counts.set(flag, places.get(this.wwid)!.size);
     return counts;
   }
 
   /** The flags for errors that the state of its paths does not show. */
   get errors(): string[] {
-    return [...(status.ioErrors.has(this.wwid) ? [IO_ERRORS] : []), ...(status.otherSizes.has(this.wwid) ? [SIZE_DIFFERS] : [])];
+    return status.errors.filter(([, places]) => places.has(this.wwid)).map(([flag]) => flag);
   }
 
   /** The state whose symbol and place the row has. */
   get look(): State {
-    return status.ioErrors.has(this.wwid) || status.otherSizes.has(this.wwid) ? "failed" : this.head["cluster-state"];
+    return this.errors.length ? "failed" : this.head["cluster-state"];
   }
 
   /** Whether the API reports nothing but usable paths for the LUN. */
@@ -190,9 +194,9 @@ export class Column {
 
   /** The state of a LUN on this node; null: not mapped. Without a cell it is unknown if the node's maps are unknown. */
   cell(row: Row): Cell | null {
-    let cell = row.cells[this.node];
-    if (cell && status.otherSizes.get(row.wwid)?.has(this.node)) cell = { ...cell, flags: [SIZE_DIFFERS, ...cell.flags] };
-    if (cell && status.ioErrors.get(row.wwid)?.has(this.node)) return { ...cell, flags: [IO_ERRORS, ...cell.flags] };
+    const cell = row.cells[this.node];
+    const errors = status.errors.filter(([, places]) => places.get(row.wwid)?.has(this.node));
+    if (cell && errors.length) return { ...cell, flags: [...errors.map(([flag]) => flag), ...cell.flags] };
     if (cell || this.head["maps-known"]) return cell ?? null;
     const reason = this.head.reason ?? "";
     return { state: "unknown", "paths-active": null, "paths-total": null, reason, flags: [], since: null };
@@ -220,7 +224,7 @@ class Status {
   /** Everything that is wrong, the worst first. */
   problems = $state.raw<Problem[]>([]);
   ioErrors = $derived(ioErrorsOf(this.problems));
-  otherSizes = $derived(placesOf(this.problems, ["size-differs", "map-size-differs"]));
+  errors = $derived(errorsOf(this.problems));
   /** A text that changes when a node comes, goes or applies a configuration. */
   applied = $derived(JSON.stringify([...this.columns.values()].map(({ head }) => [head.online, head.daemon, head.apply])));
   /** What an admin called the cluster. */

@@ -17,7 +17,7 @@
 
   const t = texts.configuration;
   const part = $derived(route.parts[1] ?? "defaults");
-  const PARTS = ["defaults", "overrides", "drift", "history"] as const;
+  const PARTS = ["defaults", "overrides", "drift", "history", "import"] as const;
   const links = $derived(PARTS.map((name) => ({ title: t.parts[name], href: link(["configuration", name]), current: part === name })));
   /** With LUNs and no configuration, the import is the one step. */
   const offersOnlyImport = $derived(current.isUnmanaged && !route.query.has("by-hand") && (!status.known || status.rows.size > 0));
@@ -32,11 +32,11 @@
   {#if current.index?.["by-proxmox"]}<Notice kind="info" title={t.byProxmox}>{t.tried}</Notice>{/if}
   {#if current.index && current.properties.length}
     {#if status.known && !current.index["by-proxmox"]}<Roll />{/if}
-    <Import />
+    <Import isChosen={part === "import"} />
     {#if part === "overrides"}<div class="card"><Overrides /></div>
     {:else if part === "drift"}<Drift />
     {:else if part === "history"}<div class="card"><Record /></div>
-    {:else if route.parts[1] || !offersOnlyImport}<Defaults />{/if}
+    {:else if part !== "import" && (route.parts[1] || !offersOnlyImport)}<Defaults />{/if}
   {:else if !current.why}
     <p class="dim">{texts.loading}</p>
   {/if}

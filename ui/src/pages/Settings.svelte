@@ -2,7 +2,7 @@
 <script lang="ts">
   import Notice from "../components/Notice.svelte";
   import Page from "../components/Page.svelte";
-  import { alerts } from "../lib/alerts.svelte";
+  import { alerts, troubleTitle } from "../lib/alerts.svelte";
   import { link } from "../lib/route.svelte";
   import { texts } from "../lib/texts";
   import Mutes from "./problems/Mutes.svelte";
@@ -13,7 +13,7 @@
 </script>
 
 <Page title={texts.alerts.page}>
-  {#if fresh?.trouble}<Notice kind="error" title={texts.alerts.trouble} why={fresh.trouble} />{/if}
+  {#if fresh?.trouble}<Notice kind="error" title={troubleTitle(fresh)} why={fresh.trouble} />{/if}
   <Alerts />
   <Mutes />
   {#snippet actions()}<a href={link(["start"])}>{texts.start.title}</a>{/snippet}

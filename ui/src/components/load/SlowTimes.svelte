@@ -20,6 +20,7 @@
 </script>
 
 <Section title={t.title} about={t.range}>
+  {#if question.why && !question.found}<p class="dim">{question.why}</p>{/if}
   <Answer of={question}>
     {#snippet children({ times, unrecorded })}
       {#if times.length}

@@ -1,6 +1,6 @@
 <!-- Whether the alert of a problem was sent, and the state of the routes that take it. -->
 <script lang="ts">
-  import { alerts, alertsOf, PROXMOX, resultOf } from "../../lib/alerts.svelte";
+  import { alerts, alertsOf, PROXMOX, resultOf, troubleTitle } from "../../lib/alerts.svelte";
   import { link } from "../../lib/route.svelte";
   import { status, type Problem } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -21,7 +21,7 @@
   const state = $derived.by(() => {
     if (problem.mute) return t.muted;
     if (why || !found) return why ? t.unknown(why) : texts.loading;
-    if (found.trouble) return `${texts.alerts.trouble} ${found.trouble}`;
+    if (found.trouble) return `${troubleTitle(found)} ${found.trouble}`;
     if (!routes.length) return t.noRoute;
     if (!states.has("reported")) return states.size ? t.waiting : status.examination?.problems.includes(problem) ? t.unseen : t.none;
     if (states.has("waiting")) return t.partly;

@@ -2,6 +2,7 @@
 <script lang="ts">
   import Answer from "../../components/Answer.svelte";
   import Button from "../../components/Button.svelte";
+  import Commands from "../../components/Commands.svelte";
   import Section from "../../components/Section.svelte";
   import StateWord from "../../components/StateWord.svelte";
   import Table from "../../components/Table.svelte";
@@ -54,7 +55,7 @@
           <td class="mono" data-label={t.wanted}>{difference.wanted}</td>
           <td class="mono" data-label={t.effective}>{difference.effective ?? t.unset}</td>
         {:else}
-          <td colspan="4" class="dim">{differences ? t.same : (error ?? reason ?? t.unasked)}</td>
+          <td colspan="4" class="dim"><Commands text={differences ? t.same : (error ?? reason ?? t.unasked)} /></td>
         {/if}
       {/snippet}
     </Table>

@@ -1,4 +1,4 @@
-<!-- The one step for a cluster without a configuration: import the files of a node. -->
+<!-- The import of a node's files. A cluster with a configuration offers it only if it `isChosen`. -->
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import Section from "../../components/Section.svelte";
@@ -11,6 +11,7 @@
   import Review from "./Review.svelte";
   import type { Write } from "./write";
 
+  let { isChosen = false }: { isChosen?: boolean } = $props();
   const t = texts.configuration.import;
   const id = $props.id();
   const lack = $derived(current.lack());
@@ -39,9 +40,12 @@
   }
 </script>
 
-{#if current.isUnmanaged && status.known}
-  <Section title={byProxmox ? t.titleOfProxmox : t.title}>
-    <p>{status.rows.size ? t.about(status.rows.size) : t.fresh} {t.effect(byProxmox)}</p>
+{#if (current.isUnmanaged || isChosen) && status.known}
+  {const firstTitle = $derived(byProxmox ? t.titleOfProxmox : t.title)}
+  <Section title={current.isUnmanaged ? firstTitle : t.further}>
+    {#if current.isUnmanaged}<p>{status.rows.size ? t.about(status.rows.size) : t.fresh} {t.effect(byProxmox)}</p>{:else}<p>
+        {t.aboutFurther}
+      </p>{/if}
     {#if lack}
       <p class="dim">{t.onlyAdmin}</p>
     {:else if node}
@@ -51,7 +55,7 @@
           {#each columns as column (column.node)}<option>{column.node}</option>{/each}
         </select>
         <Button kind={status.rows.size ? "primary" : "plain"} onclick={begin}>{t.open}</Button>
-        {#if status.rows.size && route.parts[0] !== "luns" && !route.query.has("by-hand")}<a
+        {#if current.isUnmanaged && status.rows.size && route.parts[0] !== "luns" && !route.query.has("by-hand")}<a
             href={link(["configuration"], { "by-hand": "1" })}
           >
             {t.byHand}

@@ -22,7 +22,8 @@
   {change}
   draft={[`outage ${window}`, () => ({ reason }), (kept) => ({ reason } = kept)]}
   verb={t.accept.clear.verb}
+  onopen={() => (reason = "")}
   onsaved={ondone}
 >
-  <Input label={t.mutes.reason} hint={t.mutes.reasonHint} bind:value={reason} maxlength={400} />
+  <Input label={t.mutes.reason} hint={t.mutes.reasonHint} error={change.errors["reason"]} bind:value={reason} maxlength={400} />
 </ChangeButton>

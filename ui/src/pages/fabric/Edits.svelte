@@ -1,7 +1,7 @@
 <!-- What an admin knows about the selected parts: their name, and that they are the same hardware. Without any, the cluster's name. -->
 <script lang="ts">
   import ChangeButton from "../../components/change/ChangeButton.svelte";
-  import Input from "../../components/Input.svelte";
+  import NameButton from "../../components/change/NameButton.svelte";
   import { wish } from "../../lib/api";
   import { Change } from "../../lib/change.svelte";
   import { texts } from "../../lib/texts";
@@ -11,11 +11,7 @@
   const t = texts.fabric.edits;
   const component = $derived(chosen[0] ?? "cluster");
   const stored = $derived(model.fabric.names[component] ?? "");
-  let name = $derived(stored);
   const joinable = $derived(["array:", "controller:"].some((kind) => chosen.every((id) => id.startsWith(kind))));
-  const rename = new Change(() => wish("post", "/cluster/multipath/fabric/name", { component, name: name.trim() || null }), {
-    quick: true,
-  });
   const join = new Change(() => wish("post", "/cluster/multipath/fabric/join", { arrays: chosen }));
   const split = new Change(() => wish("post", "/cluster/multipath/fabric/split", { component }));
 </script>
@@ -26,14 +22,13 @@
       <ChangeButton verb={t.join} change={join} onsaved={ondone}><p>{t.aboutJoin}</p></ChangeButton>
     {/if}
   {:else if !component.startsWith("node:") && component !== "fabric:direct"}
-    <ChangeButton
-      verb={chosen.length ? t.rename : t.renameCluster}
-      change={rename}
-      draft={[`name ${component}`, () => ({ name }), (kept) => ({ name } = kept)]}
-      onsaved={ondone}
-    >
-      <Input label={t.name} hint={t.hint} bind:value={name} maxlength={64} />
-    </ChangeButton>
+    {#key component}<NameButton
+        {component}
+        {stored}
+        verb={chosen.length ? t.rename : t.renameCluster}
+        hint={t.hint}
+        onsaved={ondone}
+      />{/key}
     {#if model.parts.get(component)?.joined?.length}
       <ChangeButton verb={t.split} change={split} onsaved={ondone} />
     {/if}

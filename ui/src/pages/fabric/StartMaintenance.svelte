@@ -17,7 +17,8 @@
     onstarted,
   }: { impact: Schema["Impact"]; subject: string; before: Work | undefined; onstarted: (work: Work) => void } = $props();
   const t = texts.maintenance;
-  let hours = $state(2);
+  const HOURS = 2;
+  let hours = $state(HOURS);
   let reason = $state("");
   let isPartnerOnline = $state(false);
   const partnerQuestion = $derived(impact["partner-question"]);
@@ -38,7 +39,7 @@
   /** Pass the window on with the warnings that the preview lacked. */
   const onsaved = (work: Work) =>
     onstarted({ ...work, warnings: work.warnings.filter((text) => !change.previewed?.warnings.includes(text)) });
-  const onopen = () => ([isPartnerOnline, reason] = [false, reason || (before?.reason ?? "")]);
+  const onopen = () => ([isPartnerOnline, hours, reason] = [false, HOURS, before?.reason ?? ""]);
 </script>
 
 <ChangeButton
@@ -53,7 +54,7 @@
   <p><strong>{subject}</strong></p>
   <p>{t.about}</p>
   <Hours bind:hours />
-  <Input label={t.reason} bind:value={reason} maxlength={200} required />
+  <Input label={t.reason} error={change.errors["reason"]} bind:value={reason} maxlength={200} required />
   {#if partnerQuestion}<label><input type="checkbox" bind:checked={isPartnerOnline} /> {partnerQuestion} {t.partnerChecked}</label>{/if}
   {#if impact["recent-failures"]?.length}<Notice kind="warning">{impact.summary}</Notice>{/if}
   {#if change.previewed?.ports.length}

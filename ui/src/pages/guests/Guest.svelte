@@ -1,6 +1,7 @@
 <!-- One guest: its state and problems, where its time goes, its charts, its disks and its neighbors. -->
 <script lang="ts">
   import Answer from "../../components/Answer.svelte";
+  import History from "../../components/History.svelte";
   import Diagnosis from "../../components/load/Diagnosis.svelte";
   import FiguresTable from "../../components/load/FiguresTable.svelte";
   import GuestFigures from "../../components/load/GuestFigures.svelte";
@@ -68,5 +69,8 @@
         </FiguresTable>
         <GuestFigures title={t.neighbors} {seconds} guests={guests.filter((row) => row !== own)} />{/snippet}
     </Answer>
+  {:else if question.found}
+    <SlowTimes {name} />
   {/if}
+  {#if question.found}<History of={{ guest: name }} level={2} />{/if}
 </Page>

@@ -11,7 +11,7 @@
   const columns = [t.name, t.kind, { title: t.uuid, wide: true }, { title: t.size, end: true, wide: true }, t.state];
 </script>
 
-<Section title={t.title} about={unknown.length ? t.unknown(range(unknown)) : undefined}>
+<Section title={t.title} about={t.about(range(unknown))}>
   <Table label={t.title} {columns} rows={objects} key={(item) => objects.indexOf(item)} limit={12} flows>
     {#snippet row(item)}
       <th scope="row">{item.name}</th>

@@ -1,6 +1,7 @@
 <!-- One LUN: its state, problems, users and paths, then its I/O, its past and its settings. The address can choose a node. -->
 <script lang="ts">
   import Answer from "../../components/Answer.svelte";
+  import NameButton from "../../components/change/NameButton.svelte";
   import History from "../../components/History.svelte";
   import Notice from "../../components/Notice.svelte";
   import Page from "../../components/Page.svelte";
@@ -16,7 +17,6 @@
   import { current } from "../configuration/current.svelte";
   import Contents from "./Contents.svelte";
   import Jobs from "./Jobs.svelte";
-  import LunName from "./LunName.svelte";
   import Paths from "./Paths.svelte";
   import Performance from "./Performance.svelte";
   import { placesOf } from "./places";
@@ -66,7 +66,12 @@
 
 <Page title={name}>
   {#snippet actions()}
-    {#if row && session.may("admin")}<LunName {row} />{/if}
+    {#if row && session.may("admin")}<NameButton
+        component="lun:{wwid}"
+        stored={row.head.name ?? ""}
+        verb={texts.fabric.edits.rename}
+        hint="{t.nameHint} {texts.fabric.edits.hint}"
+      />{/if}
     {#if row || properties}<Jobs {wwid} {name} />{/if}
     {#if row}<button type="button" class="link" onclick={showSettings}>{t.toSettings}</button>{/if}
   {/snippet}

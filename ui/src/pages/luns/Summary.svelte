@@ -26,7 +26,7 @@
   {#each sharing(holds.map((here) => [here.node, here["hold-reason"]!])) as [reason, nodes] (reason)}
     <p class="hold"><strong>{range(nodes)}:</strong> {reason}</p>
   {/each}
-  {#each row.head.warnings as warning (warning)}<Notice kind="warning">{warning}</Notice>{/each}
+  {#each row.head.warnings as warning (warning)}<Notice kind="warning" why={warning} />{/each}
   <Answer of={question} title={t.unread}>
     {#snippet children(found)}
       {#if found.namesakes}<Notice kind="warning">{found.namesakes}</Notice>{/if}

@@ -37,7 +37,7 @@
 
 <Page title={node}>
   {#snippet actions()}<a href={link(["problems"], { node })}>{texts.problems.ofNode}</a>{/snippet}
-  {#if column?.head.reason && column.head.state === "optimal"}<Notice kind="warning">{column.head.reason}</Notice>{/if}
+  {#if column?.head.reason && column.head.state === "optimal"}<Notice kind="warning" why={column.head.reason} />{/if}
   {#if column?.head.apply?.["left-out"]}<Notice kind="warning" title={texts.node.leftOut}>{column.head.apply["left-out"]}</Notice>{/if}
   {#each column?.head.apply?.kept ?? [] as { wwid, name, wanted } (wwid)}<Notice kind="warning">
       {texts.node.kept(wwid, name, wanted)}

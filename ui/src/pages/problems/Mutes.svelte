@@ -51,7 +51,7 @@
     {#if may && unmuted.length}<Button onclick={() => (adding = true)}>{t.open}</Button>{/if}
   {/snippet}
   <Answer of={stored} title={t.unread}>
-    <Table label={t.title} {columns} rows={mutes ?? []} key={({ code, subject }) => `${code} ${subject}`} empty={t.none}>
+    <Table label={t.title} {columns} rows={mutes ?? []} key={({ code, subject }) => `${code} ${subject}`} empty={t.none} flows>
       {#snippet row(mute)}
         <th scope="row">{titleOf(mute)}</th>
         <td>{where(mute)}</td>

@@ -65,7 +65,16 @@
   {:else if kind === "mail"}
     <MailFields bind:mail />
   {:else if kind === "webhook"}
-    <Input label={t.url} hint={t.webhookHint} type="url" bind:value={webhook.address} class="mono" spellcheck="false" required />
+    <Input
+      label={t.url}
+      hint={t.webhookHint}
+      error={errors["url"]?.replace("jsons://", "https://")}
+      type="url"
+      bind:value={webhook.address}
+      class="mono"
+      spellcheck="false"
+      required
+    />
     <Input
       label={t.authorization}
       hint={t.authorizationHint}

@@ -1,13 +1,14 @@
 <!-- One of the first steps. What it found appears only if its state is known. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import Commands from "../../components/Commands.svelte";
   import Glyph from "../../components/Glyph.svelte";
   import Section from "../../components/Section.svelte";
   import { texts } from "../../lib/texts";
   import { STEPS, steps, type StepName } from "./steps.svelte";
 
   let { name, children }: { name: StepName; children: Snippet<[isOpen: boolean]> } = $props();
-  const SIGNS = { done: "optimal", open: "info", unknown: "unknown" } as const;
+  const SIGNS = { done: "optimal", open: "info", failed: "failed", unknown: "unknown" } as const;
   const { title, about } = $derived(texts.start.steps[name]);
   const { state, why } = $derived(steps.all[name]);
 </script>
@@ -16,7 +17,7 @@
   {#snippet actions()}<span class="signed" role="status"><Glyph state={SIGNS[state]} />{texts.start.states[state]}</span>{/snippet}
   <p class="dim">{about}</p>
   <div>
-    {#if why}<p>{why}</p>{:else}{@render children(state === "open")}{/if}
+    {#if why}<p><Commands text={why} /></p>{:else}{@render children(state === "open")}{/if}
   </div>
 </Section>
 

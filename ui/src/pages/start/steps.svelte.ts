@@ -2,6 +2,7 @@
 import { alerts } from "../../lib/alerts.svelte";
 import { get } from "../../lib/api";
 import { remember, remembered } from "../../lib/cookie";
+import { range } from "../../lib/format";
 import { Question } from "../../lib/question.svelte";
 import { status } from "../../lib/status.svelte";
 import { texts } from "../../lib/texts";
@@ -11,9 +12,9 @@ import { nameable } from "../fabric/model";
 export const STEPS = ["alerts", "names", "configuration"] as const;
 export type StepName = (typeof STEPS)[number];
 
-/** `why`: the reason why the state is unknown. */
+/** `why`: the reason why the step has failed, or its state is unknown. */
 interface Progress {
-  state: "done" | "open" | "unknown";
+  state: "done" | "open" | "failed" | "unknown";
   why: string;
 }
 
@@ -21,6 +22,14 @@ interface Progress {
 function progress(isDone: boolean | null, doubt: string | null | undefined): Progress {
   if (doubt) return { state: "unknown", why: texts.start.unread(doubt) };
   return isDone === null ? { state: "unknown", why: texts.loading } : { state: isDone ? "done" : "open", why: "" };
+}
+
+/** A configuration that a node has failed to apply is not done. */
+function withRollout(written: Progress): Progress {
+  const failed = [...status.columns.values()].filter(({ head }) => head.apply?.error && !head.apply.waits);
+  const error = failed[0]?.head.apply?.error;
+  if (written.state !== "done" || !error) return written;
+  return { state: "failed", why: texts.start.notApplied(range(failed.map(({ node }) => node)), error) };
 }
 
 class Steps {
@@ -35,9 +44,8 @@ class Steps {
         fabric && status.known ? ["cluster", ...nameable(fabric)].every((id) => fabric.names[id]) : null,
         this.fabric.doubt || status.warnings[0],
       ),
-      configuration: progress(
-        index && (current.wanted !== null || index.problems.length + index.skipped.length > 0),
-        current.question.doubt,
+      configuration: withRollout(
+        progress(index && (current.wanted !== null || index.problems.length + index.skipped.length > 0), current.question.doubt),
       ),
     };
   });

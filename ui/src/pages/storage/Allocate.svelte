@@ -54,4 +54,5 @@
   />
   <Input label={t.vmid} hint={t.vmidHint} error={errors["vmid"]} bind:value={vmid} inputmode="numeric" pattern="[0-9]*" />
   <Input label={t.filename} hint={t.filenameHint} error={errors["filename"] ?? errors["name"]} bind:value={filename} spellcheck="false" />
+  {#if size.trim() && !vmid.trim() && !filename.trim()}<p role="status">{t.unnamed}</p>{/if}
 </ChangeDialog>

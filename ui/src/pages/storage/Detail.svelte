@@ -26,6 +26,7 @@
   const mayGrow = $derived(session.may("operator"));
   const mayChange = $derived(!current.lack());
   const lack = $derived(may ? undefined : mayGrow ? t.onlyGrow : texts.configuration.save.onlyAdmin);
+  const whyOff = $derived(storage["disable"] === "1" ? t.disabledLong : t.notHereLong(node));
   const room = $derived(known.rooms.fresh?.get(name));
   const reason = $derived(typeof room === "string" ? room : (room?.reason ?? ""));
   const { why } = $derived(known.volumes);
@@ -44,7 +45,13 @@
       </span>{/if}
     {#if isKnown(storage)}
       <span class="controls" title={lack}>
-        {#if isLvm}<Button disabled={!mayGrow || !isOn(storage, node)} onclick={() => (act = "allocate")}>{t.allocate.open}</Button>{/if}
+        {#if isLvm}<Button
+            disabled={!mayGrow || !isOn(storage, node)}
+            title={isOn(storage, node) ? undefined : whyOff}
+            onclick={() => (act = "allocate")}
+          >
+            {t.allocate.open}
+          </Button>{/if}
         {#if wwid}<Button disabled={!mayGrow} onclick={() => (act = "grow")}>{t.lun.grow.openBase}</Button>{/if}
         <Button disabled={!mayChange} onclick={() => (act = "settings")}>{t.settings.open}</Button>
         <Button kind="danger" disabled={!mayChange} onclick={() => (act = "remove")}>{t.remove.open}</Button>
@@ -54,12 +61,12 @@
   {#if wwid}<Performance {name} />{/if}
   {#if lack}<p class="dim">{lack}</p>{/if}
   {#if isLvm && !wwid}<p>{t.lun.grow.byCommand} <code>pathfleet storage grow {plain(name, "STORAGE")}</code></p>{/if}
-  {#if reason}<Notice kind="warning" title={t.cannotTellLong(node)}>{reason}</Notice>{/if}
+  {#if reason}<Notice kind="warning" title={t.cannotTellLong(node)} why={reason} />{/if}
   {#if why && why !== reason}<Notice kind="error" title={t.volumesUnread} {why} />{/if}
   {#if !isKnown(storage)}
     <p>{t.otherTypeLong}</p>
   {:else if !isOn(storage, node)}
-    <p>{storage["disable"] === "1" ? t.disabledLong : t.notHereLong(node)}</p>
+    <p>{whyOff}</p>
   {:else if !isLvm}
     <p>{t.ofLuns} <a href={link(["luns"])}>{texts.luns.all}</a></p>
   {:else if known.volumes.found}

@@ -51,7 +51,7 @@
   title={t[kind].title(name)}
   {verb}
   kind={kind === "retire" ? "danger" : "primary"}
-  ready={kind === "grow" || word === wwid}
+  ready={kind === "grow" || word.trim() === wwid}
   onsaved={() => true}
   {onclose}
 >

@@ -8,11 +8,12 @@ export const ROLES = { grow: "operator", retire: "admin" } as const;
 
 /** The dialog belongs to no button, because those of a retired LUN vanish before the user has read the last step. */
 export function lunJob(kind: Kind, wwid: string, name: string): void {
-  let isOpen = true;
+  const closed = new AbortController();
+  addEventListener("hashchange", () => onclose(false), { signal: closed.signal });
   function onclose(done: boolean) {
     if (done) void current.read();
-    if (isOpen) queueMicrotask(() => void unmount(dialog));
-    isOpen = false;
+    if (!closed.signal.aborted) queueMicrotask(() => void unmount(dialog));
+    closed.abort();
   }
   const dialog = mount(LunWork, { target: document.querySelector("main")!, props: { kind, wwid, name, onclose } });
 }
