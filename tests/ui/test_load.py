@@ -119,4 +119,4 @@ async def test_the_charts_of_a_migrated_guest_share_their_cursor_and_zoom(page, 
         await expect(page.get_by_role("button", name="Zoom out")).to_be_disabled()
 
         await page.evaluate("location.hash = '#/guests/<b>nobody'")
-        await expect(page.get_by_text("No known guest is called <b>nobody.")).to_be_visible()
+        await expect(page.get_by_text("No known guest is called <b>nobody now.")).to_be_visible()
