@@ -26,8 +26,8 @@ async def test_two_writers_and_a_stale_device_are_marked(page, tmp_path):
         await picture(page, "lun-contents")
         await expect(page.get_by_role("region", name="On this LUN")).to_contain_text("only what a node has active")
         await page.goto(f"{demo.address('pve1')}/#/luns")
-        await expect(row(page, "vm1")).to_contain_text("two writers")
-        await expect(row(page, "vm1")).not_to_contain_text("optimal")
+        await expect(row(page, "vm-prod")).to_contain_text("two writers")
+        await expect(row(page, "vm-prod")).not_to_contain_text("optimal")
 
         await page.goto(f"{demo.address('pve1')}/#/storage/vm-prod")
         disk = row(page, "vm-102-disk-0")
