@@ -24,3 +24,13 @@ async def test_a_boot_is_routine_unless_it_is_part_of_a_loop(tmp_path, uptimes, 
         earlier.see(NodeReading(Daemon.RUNNING), Users())
         await earlier.keep()
     assert Reboots(tmp_path, "last", uptime=lambda: 30).is_booting == is_routine
+
+
+@table(
+    ("is_clean", "uptime", "is_unannounced"),
+    {"a crash": (False, 30, True), "a clean shutdown": (True, 30, False), "the boot is over": (False, 200, False)},
+)
+async def test_only_a_clean_shutdown_announces_a_boot(tmp_path, is_clean, uptime, is_unannounced):
+    earlier = Reboots(tmp_path, "first")
+    await (earlier.note_clean_shutdown() if is_clean else earlier.keep())
+    assert Reboots(tmp_path, "second", uptime=lambda: uptime).is_booting_unannounced == is_unannounced

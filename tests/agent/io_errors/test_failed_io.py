@@ -6,6 +6,7 @@ import pytest
 
 from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.report.users import GROUP, MOUNT, User, Users
@@ -57,6 +58,19 @@ def test_queueing_can_run_out_between_two_readings(back, fails):
     failures.see(reading("5 sec", "failed"), USERS, 100)
     failures.see(reading("2 chk"), USERS, back)
     assert bool(failures.found) == fails
+
+
+@pytest.mark.parametrize(
+    ("logged", "now", "end"),
+    [(164, 197, 164), (100, 197, 197), (300, 197, 197), (103, 108, 108)],
+    ids=["after a time without readings", "a message from before the loss", "another clock", "it was watched"],
+)
+def test_multipathd_dates_the_end_of_a_loss_that_was_not_watched(logged, now, end):
+    failures, healthy = Failures(), reading("off")
+    failures.see(reading("off", "failed"), USERS, 100)
+    failures.losses.hear_paths([Event("path-left", healthy.luns.verdicts[0].map.name, first=50, last=logged)])
+    failures.see(healthy, USERS, now)
+    assert (failures.found.start, failures.found.end) == (100, end)
 
 
 def test_a_user_that_is_reported_just_after_the_failure_counts():

@@ -27,13 +27,18 @@ _LOGOUT_SECONDS: Final = 15
 
 
 class _Record(Struct, frozen=True, rename="kebab"):
-    """What the next agent needs of the boot with this id. `has_outage`: some user cannot use its LUN."""
+    """What the next agent needs of the boot with this id. `has_outage`: some user cannot use its LUN.
+
+    `has_shut_down`: it has ended in a clean shutdown. `is_unannounced`: the boot before it has not.
+    """
 
     boot: str
     boots_in_a_row: int = 0
     is_routine: bool = False
     has_outage: bool = False
     version: int = 1
+    has_shut_down: bool = False
+    is_unannounced: bool = False
 
 
 def is_system_stopping(state_file: Path = SYSTEM_STATE) -> bool:
@@ -69,6 +74,11 @@ class Reboots:
         """Whether the storage of the node may still be coming up."""
         return self._record.is_routine and self._uptime() < BOOT_SECONDS
 
+    @property
+    def is_booting_unannounced(self) -> bool:
+        """Whether the node is booting after a crash, or after a shutdown that was not clean."""
+        return self.is_booting and self._record.is_unannounced
+
     def see(self, snapshot: NodeReading, users: Users) -> None:
         """Take a reading of the maps, with the last one of their users."""
         if self._record.boots_in_a_row and self._uptime() >= _STEADY_SECONDS:
@@ -94,7 +104,7 @@ class Reboots:
 
     async def note_clean_shutdown(self) -> None:
         """Record that the LUNs which the shutdown has taken are no outage."""
-        self._record = replace(self._record, has_outage=False)
+        self._record = replace(self._record, has_outage=False, has_shut_down=True)
         await self.keep()
 
     async def keep(self) -> None:
@@ -114,4 +124,5 @@ def _continued(stored: _Record, boot_id: str) -> _Record:
     if stored.boot == boot_id:
         return stored
     boots = stored.boots_in_a_row + 1
-    return _Record(boot_id, boots, is_routine=boots <= _ROUTINE_BOOTS and not stored.has_outage)
+    is_routine = boots <= _ROUTINE_BOOTS and not stored.has_outage
+    return _Record(boot_id, boots, is_routine=is_routine, is_unannounced=not stored.has_shut_down)

@@ -59,7 +59,7 @@ class Failures:
         self.logged = LoggedErrors(state.logged)
         self.last_users = LastUsers(directory, boot)
         self._users = FailureUsers()
-        self._losses = PathLosses(state.failures, self._users)
+        self.losses = PathLosses(state.failures, self._users)
         self._series = AllSeries(SavedSeries(0, state.unchecked, state.recent), state.failure_series, self._users)
         if boot and self._file.content.boot not in ("", boot):
             for series in self._series.all:
@@ -90,13 +90,13 @@ class Failures:
         """Write the failures under way and the unchecked users if they changed. Raises SettingsError, CannotTell."""
         whole = self._series.whole.saved
         apart = tuple(series.saved for series in self._series.apart)
-        losses, progress = self._losses.with_users, self.logged.progress
+        losses, progress = self.losses.with_users, self.logged.progress
         state = _Content(self._boot, losses, 1, whole.unchecked, progress, whole.recent, apart)
         await self._file.write(state)
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. A map can lose its last path and get one back between two readings."""
-        self._losses.hear(event)
+        self.losses.hear(event)
         self.last_users.hear(event)
 
     def hear_events(self, events: Iterable[Event], now: int) -> None:
@@ -124,14 +124,14 @@ class Failures:
 
     def see(self, snapshot: NodeReading, users: Users | None, now: int) -> None:
         """Add a reading. `users` is None if they are unknown now."""
-        pathless = self._losses.see(snapshot, users, now)
+        pathless = self.losses.see(snapshot, users, now)
         self.last_users.see(snapshot)
-        self._losses.forget_users(self.last_users.memory.released)
+        self.losses.forget_users(self.last_users.memory.released)
         errors = []
         for error, hit in self._counted(self.logged.take(now)):
-            if not self._losses.claim(error, hit, now):
+            if not self.losses.claim(error, hit, now):
                 errors.append(error)
-        if ended := self._losses.end(snapshot, now):
+        if ended := self.losses.end(snapshot, now):
             self._series.add_loss(ended, snapshot, now)
         self._see_errors(errors, snapshot, pathless, now)
         if self.found:
@@ -173,12 +173,12 @@ class Failures:
         """Return the maps that may have a user, but no known one."""
         if self._users.known.by_open_devices:
             return set()
-        maps = {each.map.uuid for device, each in self._losses.by_device.items() if device.startswith("dm-")}
+        maps = {each.map.uuid for device, each in self.losses.by_device.items() if device.startswith("dm-")}
         return maps.difference(*(user.luns for user in self._users.known.users))
 
     def see_open(self, wwids: Iterable[str]) -> None:
         """Add a look at the open maps."""
-        working = (verdict.map.uuid for verdict in self._losses.by_device.values() if verdict.active)
+        working = (verdict.map.uuid for verdict in self.losses.by_device.values() if verdict.active)
         self._users.see_open(self.without_users().intersection(wwids), working)
 
     def restore(self, stored: FailedIo, now: int) -> None:

@@ -11,9 +11,11 @@ from msgspec.structs import replace
 
 from pathfleet.agent.io_errors.failure_users import FailureUsers, Whom
 from pathfleet.agent.use.publisher import READ_SECONDS
+from pathfleet.core.logs.kinds import PATH_LEFT
 from pathfleet.core.logs.lun_errors import LunError
 from pathfleet.core.maps.health import Health, Verdict, seconds_left, waiting
 from pathfleet.core.report.failed_io import UNKNOWN_USER, FailedIo, joined_users
+from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.node_reading import NodeReading
 from pathfleet.core.report.users import GROUP, User, Users
 from pathfleet.system.maps.uevents import LOST, Uevent
@@ -55,6 +57,8 @@ class PathLosses:
         self._between: set[str] = set()
         #: Those of them for which no uevent has announced a path again. The next reading can be older than their loss.
         self._not_back: set[str] = set()
+        #: By the name of a map, when multipathd last logged that it has a path.
+        self._logged_paths: dict[str, int] = {}
 
     @property
     def with_users(self) -> dict[str, Loss]:
@@ -77,9 +81,27 @@ class PathLosses:
             self._between.add(map_.uuid)
             self._not_back.add(map_.uuid)
 
+    def is_unwatched(self, now: int) -> bool:
+        """Return whether a loss can have ended long before the next reading, as after a restart of the agent."""
+        return now - self._seen_at > _WATCHED_SECONDS and any(loss.end is None for loss in self._losses.values())
+
+    def hear_paths(self, events: Iterable[Event]) -> None:
+        """Add events of the journal, which date the end of a loss that was not watched."""
+        self._logged_paths |= {event.device: event.last or 0 for event in events if event.kind == PATH_LEFT}
+
+    def _end_unwatched(self, luns: NodeReading, now: int) -> None:
+        """End the losses of maps that have a path again, at the time that multipathd has logged."""
+        for lun in luns.verdicts:
+            loss = self._losses.get(lun.map.uuid)
+            logged_at = self._logged_paths.get(lun.map.name, 0)
+            if lun.active and loss and loss.end is None and max(loss.start, self._seen_at) < logged_at <= now:
+                self._losses[lun.map.uuid] = replace(loss, end=logged_at)
+
     def see(self, snapshot: NodeReading, users: Users | None, now: int) -> set[str]:
         """Add a reading, and return the LUNs without a path. `users` is None if they are unknown now."""
         luns = snapshot.luns
+        if self.is_unwatched(now):
+            self._end_unwatched(luns, now)
         gone = snapshot.nvme.gone if snapshot.nvme and not snapshot.nvme.failing else {}
         pathless = {lun.map.uuid: lun for lun in luns.verdicts if not lun.active}
         vanished = self._seen_last_time(gone)

@@ -102,6 +102,7 @@ class LogWatch:
             if not news.unread:
                 self._change(replace(self._log, drops_info=news.drops_info))
             began = time.monotonic()
+            self._collector.failures.losses.hear_paths(news.events)
             if self._collector.failures.last_users.order.hear(news.events):
                 self._on_harm()
             await self._hear([event for event in news.events if event.kind not in selection.IN_REPORT])

@@ -59,6 +59,8 @@ FIRST_SAMPLES_SECONDS = (1, 2, 4)
 ALIVE_AGAIN_SECONDS = 1.0
 #: The limit for announcing a shutdown. systemd kills the agent after 15 s.
 _SHUTDOWN_SECONDS = 8.0
+#: After a time without readings, the messages of that time usually arrive this soon.
+_JOURNAL_SECONDS = 2.0
 NOT_COLLECTING = (
     "the agent on this node is starting or waiting for the cluster store; see `journalctl -u pathfleet-agent`"
 )
@@ -237,7 +239,8 @@ class Agent:
         """Return what the node publishes about itself with a reading."""
         info = snapshot.info(self._start, __version__)
         has_stepped = self._clock_steps.has_stepped_recently()
-        return self._introduce(replace(info, booting=self._reboots.is_booting, clock_stepped=has_stepped))
+        info = replace(info, booting=self._reboots.is_booting, unannounced_boot=self._reboots.is_booting_unannounced)
+        return self._introduce(replace(info, clock_stepped=has_stepped))
 
     async def read_without_store(self, users: Users | None) -> None:
         """Renew the `snapshot` and the failed I/O without publishing them."""
@@ -252,6 +255,8 @@ class Agent:
             self._publisher.failures.logged.maps_read_at = began
             self._reboots.see(self.snapshot, self._publisher.failures.last_users.memory.last)
             self._on_snapshot(self.snapshot)
+            if self._publisher.failures.losses.is_unwatched(began):
+                await asyncio.sleep(_JOURNAL_SECONDS)  # its messages date the end of the outage
             return self.snapshot
 
     async def once(self) -> tuple[NodeReading, bool]:

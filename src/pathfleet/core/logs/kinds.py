@@ -30,6 +30,7 @@ MOUNT_CHANGED: Final = "mount-changed"
 NAMESPACES_CHANGE: Final = "namespaces-change"
 #: Those of LVM. They last until the pool is writable again, or is deactivated.
 THIN_POOL_FULL, THIN_POOL_FAILED = THIN_POOL_FAULTS = "thin-pool-full", "thin-pool-failed"
+PATH_LEFT: Final = "path-left"
 RESERVED: Final = "reservation-conflict"
 UNMAPPED: Final = "lun-unmapped"
 RESET: Final = "device-reset"
@@ -664,7 +665,7 @@ KINDS: Final = (
         ends=("path-failed", "path-down"),
     ),
     Kind(
-        "path-left",
+        PATH_LEFT,
         "mark",
         daemon=(rf"{MAP}remaining active paths: [1-9]",),
         ends=("no-path-left", "queueing-ended"),

@@ -18,7 +18,7 @@ KEY = "pathfleet"
 _STORED_NOT_RESPONDING = "cannot-tell"
 _OPTIONAL_KEYS = (
     *("unread-state", "nvme", "stopped", "examined", "store-certificate-end"),
-    *("shut-down", "booting", "clock-stepped", "outdated"),
+    *("shut-down", "booting", "unannounced-boot", "clock-stepped", "outdated"),
 )
 
 
@@ -41,6 +41,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     `examined`: when the published examination was last found to be true, None before the first one.
     `store_certificate_end`: when its client certificate for etcd expires. `shut_down`: it `stopped` in a clean
     shutdown of the node. `booting`: the node has just booted, and its storage may still be coming up.
+    `unannounced_boot`: it is `booting`, and no clean shutdown came before.
     `clock_stepped`: its clock has just been set, so the time of the executor's value is not comparable.
     `outdated`: its release does not work beside this one. No node publishes that; `migrations.reports` adds it.
     """
@@ -64,6 +65,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     booting: bool = False
     clock_stepped: bool = False
     outdated: bool = False
+    unannounced_boot: bool = False
 
 
 class PublishedNodeInfo(NodeInfo, frozen=True, kw_only=True):
