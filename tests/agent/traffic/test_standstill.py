@@ -310,6 +310,8 @@ def test_a_restart_during_a_stall_changes_no_verdict(files, restart_at):
     series = {now: files(now) for now in range(0, 80, 10)}
     ages = {now: set(still.resumed.values()) for now, still in followed(series, restart_at=restart_at)}
     assert ages == {now: {restart_at} if now >= restart_at else set() for now in series}
+    found = [still.age_when_found for _, still in followed(series)]
+    assert found == [0, 0, 0, 30, 30, 30, 30, 30]
 
 
 @pytest.mark.parametrize("files", [

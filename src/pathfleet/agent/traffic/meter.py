@@ -204,6 +204,7 @@ class Traffic:
             stuck=self._still.stuck,
             unanswered=self._still.unanswered,
             resumed=self._still.resumed,
+            stall_age=self._still.age_when_found,
         )
 
     def _publish(self, now: float) -> None:

@@ -90,6 +90,8 @@ class Standstill:
         #: For the connections that have been stalled since before a restart, the age of the stall at that restart.
         self.resumed: Mapping[Pair, int] = {}
         self._is_resuming = False
+        #: For how many seconds the LUNs that stalled last had stood still when that counted as a stall.
+        self.age_when_found = 0
 
     def evidence(self) -> StallEvidence | None:
         """Return the evidence of the last sample, None unless I/O is stalled or may be about to be."""
@@ -161,25 +163,39 @@ class Standstill:
         self._namespaces.follow(namespaces, self._waits, pauses, now)
         self._overdue, self._hangs = overdue | self._overdue_disks(disks, now), hangs
         self.stuck = {wwid: hang.answering for wwid, hang in hangs.items() if hang.points_to_lun(hangs.values(), now)}
+        known_luns = set[str]().union(*self.stalled.values())
         self.stalled = self._stalled(paths)
+        self.age_when_found = self._age_of_latest(known_luns, now)
         self._unanswered_at = dict(self._last_unanswered(paths, now))
         self.unanswered = frozenset(self._unanswered_at)
         ages = self._ages(now) if self._is_resuming else self.resumed
         self.resumed = {pair: age for pair, age in ages.items() if pair in self.stalled}
         self._is_resuming = False
 
+    def _starts(self) -> Iterator[tuple[str, Pair, float]]:
+        """Yield the WWID, the connection and the start of each stall."""
+        for (wwid, pair), since in self._overdue.items():
+            yield wwid, pair, since
+        for wwid, hang in self._hangs.items():
+            yield from ((wwid, pair, hang.since) for pair in hang.stalled)
+        for (wwid, _), episode in self._namespaces.episodes.items():
+            if episode.is_stall:
+                yield from ((wwid, pair, episode.since) for pair in episode.tried)
+
     def _ages(self, now: float) -> dict[Pair, int]:
         """Return the seconds of the oldest stall on each connection."""
-        starts = [(since, pair) for (_, pair), since in self._overdue.items()]
-        for hang in self._hangs.values():
-            starts += [(hang.since, pair) for pair in hang.stalled]
-        for episode in self._namespaces.episodes.values():
-            if episode.is_stall:
-                starts += [(episode.since, pair) for pair in episode.tried]
         ages: dict[Pair, int] = {}
-        for since, pair in starts:
+        for _, pair, since in self._starts():
             ages[pair] = max(ages.get(pair, 0), int(now - since))
         return ages
+
+    def _age_of_latest(self, known_luns: set[str], now: float) -> int:
+        """Return the next `age_when_found`. It changes only with further LUNs, because each change is published."""
+        if not self.stalled:
+            return 0
+        new_luns = set[str]().union(*self.stalled.values()) - known_luns
+        ages = (int(now - since) for wwid, _, since in self._starts() if wwid in new_luns)
+        return max(ages, default=self.age_when_found)
 
     def _overdue_disks(self, disks: Mapping[str, Pair], now: float) -> dict[tuple[str, Pair], float]:
         """Read the disks without a map, and return the start of each wait that has lasted too long."""

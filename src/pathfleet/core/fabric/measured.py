@@ -23,6 +23,7 @@ class Measured(Struct, frozen=True):
     `silent`: connections that do not answer. `stuck`: by WWID, the working connections over which a LUN stands still.
     `unanswered`: the WWIDs with a request that hangs, even if that is no stall.
     `resumed`: the age of each stall at the restart of the agent that it has outlasted.
+    `stall_age` is as in the report.
     """
 
     slow: Mapping[Pair, tuple[int, int]] = {}
@@ -35,6 +36,7 @@ class Measured(Struct, frozen=True):
     stuck: Mapping[str, frozenset[Pair]] = {}
     unanswered: frozenset[str] = frozenset()
     resumed: Mapping[Pair, int] = {}
+    stall_age: int = 0
 
     @property
     def stalled_luns(self) -> set[str]:
@@ -62,6 +64,7 @@ class Measured(Struct, frozen=True):
             "silent": _places(self.silent, pairs),
             "stuck": [*self._stuck(pairs)],
             "resumed": [(place, self.resumed[pairs[place]]) for place in _places(self.resumed, pairs)],
+            "stall_age": self.stall_age,
         }
         return {name: value for name, value in fields.items() if value}
 

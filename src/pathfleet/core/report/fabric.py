@@ -276,6 +276,8 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     will_fail: str = ""
     #: For each kind of LUN that has both, the connections of its optimized paths, and those of its other usable ones.
     alua: tuple[tuple[tuple[_Place, ...], tuple[_Place, ...]], ...] = ()
+    #: For how many seconds the LUNs that stalled last had stood still when the agent first reported them.
+    stall_age: Count = STALL_SECONDS
 
     @property
     def down(self) -> frozenset[int]:

@@ -22,6 +22,7 @@ def after(*graphs, others=()):
     "graphs, since",
     {
         "a stall is 30 s older than its report": ((HEALTHY, STALLED), 170),
+        "a long write counts as a stall later": ((HEALTHY, san("uuuu", "uuuu", stalled=(0,), stall_age=80)), 120),
         "a stall before the watch": ((STALLED, STALLED), None),
         "a restarted agent knows the age": ((STALLED, RESUMED, RESUMED, STALLED), 65),
         "it was not seen before the restart": ((HEALTHY, RESUMED, RESUMED), 65),

@@ -28,7 +28,6 @@ from pathfleet.core.fabric.causes.settling import Settling, connection_ids, foll
 from pathfleet.core.fabric.model.graph import Graph, members, set_of, union
 from pathfleet.core.fabric.model.ids import Mode
 from pathfleet.core.fabric.model.parts import ConnectionSet
-from pathfleet.core.report.fabric import STALL_SECONDS
 
 #: The start time of a failure that was there when the watch began.
 _BEFORE_WATCH: Final = 0.0
@@ -119,10 +118,10 @@ def _failure_times(cause: Cause, before: Seen, graph: Graph, start_if_new: float
     for connection_id in connection_ids(cause.through & ~graph.down, graph):
         times[f"{connection_id}\t{first_lun}"] = start_if_new
     if cause.hangs:
-        # a stall is older than its report
-        stalled_since = _BEFORE_WATCH if start_if_new == _BEFORE_WATCH else start_if_new - STALL_SECONDS
-        for connection_id in connection_ids(cause.through & graph.stalled, graph):
-            times[f"{connection_id}\t{Mode.STALLED.value}"] = stalled_since
+        for number in members(cause.through & graph.stalled):
+            connection = graph.connections[number]
+            age = 0 if start_if_new == _BEFORE_WATCH else graph.stall_ages[connection.node]
+            times[f"{connection.id}\t{Mode.STALLED.value}"] = start_if_new - age  # a stall is older than its report
     return {failure: before.failing.get(failure, time) for failure, time in times.items()}
 
 

@@ -155,6 +155,7 @@ def _assemble(pieces: _Pieces) -> Graph:
         gaps=_concatenate(share.gaps for share in current_shares),
         left_out={reported.node: reported.left_out for reported in current_reports if reported.left_out},
         waiting={reported.node: reported.stalled for reported in current_reports if reported.stalled},
+        stall_ages={reported.node: reported.report.stall_age for reported in current_reports},
         replaced=union(node.replaced for node in measured),
         # measurements
         current=union(node.current for node in measured),

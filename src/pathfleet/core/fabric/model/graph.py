@@ -175,6 +175,8 @@ class Graph(Struct, frozen=True, dict=True):
     resumed: Mapping[int, int] = {}
     #: The connections whose failed or gone paths have all been replaced by newer ones.
     replaced: ConnectionSet = 0
+    #: By node, the `stall_age` of its report.
+    stall_ages: Mapping[str, int] = {}
     #: In a graph of the last reports of silent nodes, the connections that flapped or were slow. No cause shows them.
     unsteady: ConnectionSet = 0
 

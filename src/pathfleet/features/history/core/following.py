@@ -31,6 +31,7 @@ from pathfleet.core.report.failed_io import FAILURES_KEPT, SHOWN_SECONDS, Failed
 from pathfleet.core.report.users import DEAD_DISK, PAUSED
 from pathfleet.core.use.guests.run_state import run_state
 from pathfleet.core.use.reports import last_reported
+from pathfleet.features.history.core import stalls
 from pathfleet.features.history.core.availability import MAY_PAUSE, OBSERVED
 from pathfleet.features.history.core.document import HARMS
 from pathfleet.features.history.core.episodes import (
@@ -88,7 +89,8 @@ class Episodes:
             if problem.code == IO_FAILED:
                 self.ended += self._new_failures(problem, examined, now)
             elif problem.cause or (problem.severity != "info" and problem.is_monitored):
-                for seen, since in _with_onsets(problem, examined, now):
+                whole = _of_problem(problem, self.current.values(), examined, now)
+                for seen, since in _with_onsets(whole, problem, examined):
                     new = self._with_alerting(seen, problem, examined)
                     current.setdefault(new.id, _followed(new, since, before))
         self._has_looked = True
@@ -174,9 +176,9 @@ def _problem_ids(incident: Incident, nodes: Container[str], examined: Examined) 
     return frozenset((incident.id, *(id_from(series, examined.lun_arrays) for series in own_series)))
 
 
-def _with_onsets(problem: Problem, examined: Examined, now: int) -> Iterator[tuple[Episode, int]]:
+def _with_onsets(episode: Episode, problem: Problem, examined: Examined) -> Iterator[tuple[Episode, int]]:
     """Yield the episodes of a problem as they are now, each with the time of its first evidence."""
-    episode = _of_problem(problem, examined, now)
+    now = episode.start
     if problem.code in _STUCK:  # guests get stuck by different faults, and are resumed one by one
         kind, state = _STUCK[problem.code]
         for guest in stuck_in(examined, problem.code):
@@ -235,8 +237,16 @@ def _is_observed(guest: str, node: str, examined: Examined) -> bool:
 
 def _as_recorded(problem: Problem, examined: Examined) -> Problem:
     """Return a problem as an info if it is only that the storage of a routine boot is still coming up."""
-    is_routine = examined.rebooting and not problem.mute and routine.is_reboot(problem, examined)
-    return replace(problem, severity="info") if is_routine else problem
+    is_planned = not problem.mute and _is_announced_reboot(problem, examined)
+    return replace(problem, severity="info") if is_planned else problem
+
+
+def _is_announced_reboot(problem: Problem, examined: Examined) -> bool:
+    """Return whether reboots explain a problem, and each began with a clean shutdown."""
+    if not (examined.rebooting and routine.is_reboot(problem, examined)):
+        return False
+    infos = (examined.columns[node].published.info for node in problem.nodes or (problem.subject,))
+    return not any(info and info.unannounced_boot for info in infos)
 
 
 def _going_on(old: FailedIo, io: FailedIo, failures: Sequence[FailedIo], now: int) -> Iterator[FailedIo]:
@@ -305,7 +315,7 @@ def _is_planned(problem: Problem, examined: Examined) -> bool:
     cause = examined.cause_of(problem)
     if cause and (cause.maintenance is not None or cause.in_window):
         return True
-    return problem.severity == "info" and routine.is_reboot(problem, examined)
+    return problem.severity == "info" and _is_announced_reboot(problem, examined)
 
 
 def _luns_by_kind(harmed: Harmed, examined: Examined, *, is_planned: bool) -> dict[str, LunsByNode]:
@@ -334,15 +344,20 @@ def _is_shut_down(node: str, examined: Examined) -> bool:
     return info is not None and info.shut_down
 
 
-def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
+def _of_problem(problem: Problem, lasting: Iterable[Episode], examined: Examined, now: int) -> Episode:
     harmed = Harmed(problem, examined)
     hits = {}
     share = Share(((now, None),), _is_planned(problem, examined))
     guests_unknown = {disk.node for disk in harmed.disks if disk.users}
     for kind, luns in _luns_by_kind(harmed, examined, is_planned=share.is_planned).items():
-        victims = Victims(luns, examined)
-        hits[kind] = Hit.of_parts([_part(luns, victims.last_known if kind == PROBABLY_HIT else victims.guests, share)])
-        guests_unknown |= victims.nodes_with_unknown_guests
+        by_start = stalls.by_start(luns, lasting, examined, now) if kind == stalls.STALLED else {now: luns}
+        parts = []
+        for start, own_luns in by_start.items():
+            victims = Victims(own_luns, examined)
+            guests = victims.last_known if kind == PROBABLY_HIT else victims.guests
+            parts.append(_part(own_luns, guests, replace(share, spans=((start, None),))))
+            guests_unknown |= victims.nodes_with_unknown_guests
+        hits[kind] = Hit.of_parts(parts)
     if users := harmed.pool_users:
         hits[problem.code] = Hit.of_parts([_part(used_luns(users), users, share)])
         guests_unknown |= harmed.everyone.nodes_with_unknown_guests
@@ -352,11 +367,12 @@ def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
         episode_id = alert = STORE
     # a failure of the store lasts as long as its problem, also while it hides no node and so is no cause
     states = tuple(CauseState.of(cause, now) for cause in examined.causes if cause.id == problem.cause == STORE)
+    is_notice = problem.severity == "info" and not share.is_planned  # in the history, `info` means planned
     return Episode(
         episode_id,
         bool(problem.cause),
         problem.title,
-        problem.severity,
+        "warning" if is_notice else problem.severity,
         alert,
         now,
         nodes=frozenset(problem.nodes),
