@@ -72,7 +72,7 @@ def line_with(text: str, words: str) -> str:
 async def test_availability_is_a_share_of_the_recorded_time(recorded: Site) -> None:
     text = (await ask(recorded, "--since", "21d", "--until", "1d")).out
     assert "Not recorded: 11 d 0 h from" in text or "Not recorded: 10 d 23 h from" in text
-    assert line_with(text, "VM 104").endswith("99.9855% 112 s 0 never 0 0")
+    assert line_with(text, "VM 104").endswith("99.9855% 112 s 0 never 0 45%")
     assert "1 incident: 1 error." in text
     assert "no path for 112 s: VM 104" in text
 
@@ -94,7 +94,7 @@ async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded:
     assert len(text.splitlines()) - len(failover) <= 2 * 25, text
     assert "Not recorded: " in text
     assert "In all, 8 guests had an outage" in text
-    assert "Without I/O for up to 392 s each: LUN " in text
+    assert "LUNs were without I/O for up to 392 s on pve3." in text
     assert re.findall(r"no path for (\d+) s", text) == ["112", "70", "60"]
     more = re.search(r"and 6 more in `pathfleet (history[^`]*)`:\s+5\s+errors,\s+1\s+warning", text)
     listed = await run_beside(*more[1].split(), api_socket=str(recorded.settings.api_socket_file))

@@ -7,9 +7,10 @@
 `test_year.py` plays each chapter alone for some days, and all of them within the whole year.
 """
 
-from tests.truth.year import neighbors, stopped_agents
+from tests.truth.year import neighbors, stalls, stopped_agents
 
 CHAPTERS = {
     "neighbors": neighbors,
+    "stalls": stalls,
     "stopped-agents": stopped_agents,
 }

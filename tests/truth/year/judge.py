@@ -78,6 +78,7 @@ def _availability(truth, report, since, until):
     stated = report["availability"]
     unharmed = dict.fromkeys(("without-io-seconds", "planned-seconds", "last-path-seconds", "unknown-seconds"), 0)
     unharmed |= {"failed-io-count": 0, "available-seconds": stated["recorded-seconds"], "available": 1}
+    unharmed["coverage"] = stated["recorded"]
     for rows, subjects in ((stated["guests"], truth.guests), (stated["luns"], truth.luns)):
         by_name = {row["name"]: row for row in rows}
         yield from (f"{name} does not exist" for name in by_name.keys() - subjects)
@@ -105,10 +106,14 @@ def _uptime(truth, row, name, since, until):
         yield from _differs(f"{field} of {name}", row[field], round(seconds(spans)), error)
     yield from _differs(f"failed-io-count of {name}", row["failed-io-count"], len(times("failing")))
     available = until - since - seconds(unavailable)
-    recorded = available + seconds(without_io) + seconds(unknown)
+    observed = available + seconds(without_io)
     error = _error(unavailable, since, until) + delay
     yield from _differs(f"available-seconds of {name}", row["available-seconds"], round(available), error)
-    yield from _differs(f"available of {name}", row["available"], available / recorded, error / recorded)
+    share_error = _error(without_io, since, until) / observed  # none for a guest that only had unknown time
+    yield from _differs(f"available of {name}", row["available"], available / observed, share_error)
+    yield from _differs(
+        f"coverage of {name}", row.get("coverage"), observed / (until - since), error / (until - since)
+    )
 
 
 def _incidents(truth, report, since, until):
@@ -123,7 +128,7 @@ def _incidents(truth, report, since, until):
         if not any(start <= incident["start"] <= end for start, end in troubled):
             yield f"nothing happened at {_shown(incident['start'])}, the start of {incident['title']!r}"
         for harm in incident["harm"]:
-            if harm["kind"] == "no-path":
+            if harm["kind"] in ("no-path", "stalled", "suspended"):
                 yield from _harm(truth, harm, incident["start"] - _EDGE_SECONDS, incident["end"] + _EDGE_SECONDS)
 
 

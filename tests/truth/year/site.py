@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from pathfleet.features.load.core import slow_watch
 from pathfleet.lab.demo import demo
 from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from pathfleet.lab.host.traffic import LabCounters
 from pathfleet.lab.storage import executor
 from pathfleet.lab.storage.executor import follower_of
@@ -100,12 +101,17 @@ class Site(demo.Demo):
         task.cancel()
         await asyncio.wait([task])
 
-    async def reboot(self, host, seconds):
-        """Shut a host down cleanly, and boot it after some time. Its guests must have stopped."""
-        self.san.node(host).shut_down()
+    async def reboot(self, host, seconds, *, is_announced=True, broken=None):
+        """Stop a host, and boot it after some time, perhaps with a `broken` part. A clean shutdown has no guests."""
+        if is_announced:
+            self.san.node(host).shut_down()
+        else:
+            self.san.node(host).power(on=False)
         self._executors[host].cancel()
         await self.stop_agent(host)
         await asyncio.sleep(seconds)
+        if broken:
+            inflict(self.san, "break", broken)
         self.san.node(host).power(on=True)
         self._start_executor(host)
         await asyncio.sleep(0.1)  # without its executor, an agent would examine the machine of the test

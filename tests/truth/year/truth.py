@@ -75,6 +75,7 @@ class Witness:
         self.is_planned = False
         self._site = site
         self._states = set()
+        self._lost_requests = set()
         self._looked_at = time.time()
 
     async def run(self):
@@ -104,7 +105,7 @@ class Witness:
         yield "recorded", None
         yield from (("measured", host) for host in site.agents)
         for host, node in site.san.nodes.items():
-            for wwid, map_ in node.kernel.maps.items() if node.powered else ():
+            for wwid, map_ in () if node.kernel.is_shut_down else node.kernel.maps.items():
                 guests = [guest_title(number) for number in site.groups.guests_on(wwid, host)]
                 self.truth.guests.update(guests)
                 self.truth.luns.add(wwid)
@@ -117,14 +118,25 @@ class Witness:
 
     def _states_of(self, kernel, map_):
         working = [path for path in map_.paths if path.active and kernel.carries(path)]
-        if working:
+        is_stalled = self._has_lost_request(kernel, map_) or map_.suspended
+        if working and not is_stalled:
             return ["last-path"] if len(working) == 1 else []
         states = ["without-io"]
         if self.is_planned:
             states.append("planned")
-        if not map_.queue:
+        if not (map_.queue or is_stalled):
             states.append("failing")
         return states
+
+    def _has_lost_request(self, kernel, map_):
+        """A request into a path that drops frames stays open, even after the map has failed that path."""
+        used = [path for group in map_.groups[map_.current :][:1] for path in group if path.active]
+        for path in map_.paths:
+            if path.nexus.dropping is None or not kernel.fabric.reachable(path.nexus):
+                self._lost_requests.discard(id(path))
+            elif path in used:
+                self._lost_requests.add(id(path))
+        return any(id(path) in self._lost_requests for path in map_.paths)
 
     def _capacity(self):
         size = sum(lun.size for lun in self._site.san.fabric.luns.values())

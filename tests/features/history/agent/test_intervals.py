@@ -83,7 +83,7 @@ def test_failed_io_counts_once_for_each_separate_time(db):
     assert (figures(db, "failed_io_count"), figures(db)) == ({"erp": 2}, {"erp": 41})
 
 
-def test_unknown_and_unrecorded_time_is_not_available(db):
+def test_unknown_and_unrecorded_time_is_neither_available_nor_an_outage(db):
     follow(db, moment("report:a", 100, "unknown"), end=200)
     follow(db, moment(STORE, 300, "unknown", nodes="ab"), end=500)
     follow(db, moment("own-paths:a", 400, luns="y"), end=450)
@@ -91,7 +91,17 @@ def test_unknown_and_unrecorded_time_is_not_available(db):
     found = intervals.availability(db, Selection(0, 1200))
     assert (found.unrecorded, found.recorded_seconds) == (((350, 500), (1000, 1200)), 850)
     shares = [(guest.name, guest.unknown_seconds, guest.available_seconds, guest.available) for guest in found.guests]
-    assert shares == [("erp", 100, 750, 750 / 900), ("web", 100, 750, 750 / 850)]
+    assert shares == [("erp", 100, 750, 750 / 800), ("web", 100, 750, 1)]
+
+
+@pytest.mark.parametrize(("end", "seconds"), [(None, 125), (1010, 110)])
+def test_harm_that_waits_for_a_write_counts_up_to_now_or_its_end(db, end, seconds):
+    tables.alive(db, 1000)
+    faults.add(db, [moment("f", 900)], ())
+    held = [moment("f", 900).ended(end) if end else moment("f", 900), moment("g", 1005, nodes="b")]
+    found = intervals.availability(db, Selection(0, 1025), 1005, held)
+    without_io = {guest.name: guest.without_io_seconds for guest in found.guests}
+    assert (without_io, found.recorded) == ({"erp": seconds, "web": seconds, "mail": 20}, 1)
 
 
 def test_harm_does_not_go_on_while_nothing_is_recorded_or_the_clock_skips(db):

@@ -209,6 +209,15 @@ async def test_a_damaged_file_is_moved_aside_and_recording_goes_on(
     assert caplog.text.count("history-damaged") == 1
 
 
+async def test_a_text_that_is_no_utf_8_counts_as_damage(cluster: Cluster) -> None:
+    await cluster.reports(4)
+    async with cluster.recording() as recorder:
+        await recorded(recorder, lambda found: found.entries)
+        texts = iter([b"\xff", b"new"])
+        await recorder.read(lambda db: db.execute("SELECT CAST(? AS TEXT)", (next(texts),)).fetchall())
+    assert (cluster.directory / f"{NAME}.damaged").exists()
+
+
 async def test_a_file_that_cannot_be_written_is_reported_once_and_loses_only_the_times(
     cluster: Cluster, caplog: pytest.LogCaptureFixture
 ) -> None:

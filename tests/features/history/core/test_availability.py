@@ -1,6 +1,7 @@
 """For how long a guest could do I/O in the 1,000 seconds of a report."""
 
 from pathfleet.features.history.core.availability import Intervals, Selection, availability
+from pathfleet.features.history.core.document import LunDowntime
 from pathfleet.features.history.core.hits import Share, reach_of
 from tests.core.tables import table
 
@@ -51,9 +52,9 @@ def report(*record, watched=((0, 2000),), copied=(), unreported=None, **selected
             [harm("last", (1100, 1400)), harm("no-path", (1200, 1300))],
             {"last_path_seconds": 200, "available": 0.9},
         ),
-        "an unknown state is not": (
+        "an unknown state is neither available nor an outage": (
             [harm("unknown", (1100, 1400)), harm("no-path", (1100, 1200))],
-            {"without_io_seconds": 100, "unknown_seconds": 200, "available": 0.7, "is_upper_bound": False},
+            {"without_io_seconds": 100, "unknown_seconds": 200, "available": 0.875, "coverage": 0.8},
         ),
         "inexact times": ([harm("no-path", (1100, 1200), is_upper_bound=True)], {"is_upper_bound": True}),
     },
@@ -86,6 +87,17 @@ def test_a_pause_is_ruled_out_only_by_an_observed_state(record, unobserved):
     assert report(*record).unobserved_guests == unobserved
 
 
+def test_outages_of_a_lun_on_different_nodes_do_not_add_up():
+    def on(node, span, **fields):
+        return harm("no-path", span, reach=reach_of({node: DB}, {}), **fields)
+
+    figures = report(on("n1", (1100, 1173)), on("n2", (1300, 1391), is_planned=True), on("n3", (1500, 1573)))
+    assert figures.luns_by_node == (
+        LunDowntime(("n2",), ("db",), 91, 91, is_upper_bound=False),
+        LunDowntime(("n1", "n3"), ("db",), 73, 0, is_upper_bound=False),
+    )
+
+
 WITHOUT_STORE = harm("unknown", (1500, 2000), cause="store")
 
 
@@ -101,7 +113,7 @@ WITHOUT_STORE = harm("unknown", (1500, 2000), cause="store")
             [],
             {"unreported": {"n1": [(0, 1050)]}, "running": {"n1": frozenset({"VM 100"})}},
             (),
-            0.85,
+            850 / 950,
         ),
     },
 )

@@ -7,7 +7,7 @@ from pathfleet.core.doctor.actions import AdminAction
 from pathfleet.core.fabric.impact.answer import AfterReboot
 from pathfleet.features.failover.core.document import Failover, Failovers, Pause
 from pathfleet.features.history.core.days.document import ArrayCapacity, Trends, Worsening
-from pathfleet.features.history.core.document import Availability, Uptime
+from pathfleet.features.history.core.document import Availability, LunDowntime, Uptime
 from pathfleet.features.history.core.incidents.document import Incident
 from pathfleet.features.history.core.words import moment
 from pathfleet.features.load.core.document import LoadDiagnosis
@@ -18,7 +18,7 @@ from pathfleet.features.review.core.page import page
 from pathfleet.features.review.core.past_sections import incidents
 from pathfleet.features.review.core.redundancy import redundancy
 from pathfleet.features.review.core.sections import outline
-from tests.core.fabric.small_cluster import column, followed, running, unplugged
+from tests.core.fabric.small_cluster import column, fc, followed, running, unplugged
 
 DAY, GIB = 86400, 1 << 30
 RECORD = Availability(0, DAY, DAY, 1.0, ())
@@ -53,7 +53,7 @@ def rows(title, most=10, **fields):
 
 
 def uptime(name, seconds, planned=0, *, is_upper_bound=False):
-    return Uptime(name, ("pve1",), seconds, planned, 0, 0, 0, DAY - seconds, DAY, 1 - seconds / DAY, is_upper_bound)
+    return Uptime(name, ("pve1",), seconds, planned, 0, 0, 0, DAY - seconds, DAY, 1 - seconds / DAY, is_upper_bound, 1)
 
 
 def test_each_component_has_a_row_with_its_last_failover_and_failed_io_comes_first():
@@ -70,9 +70,9 @@ def test_each_component_has_a_row_with_its_last_failover_and_failed_io_comes_fir
 def test_planned_time_is_apart_and_is_not_available():
     guests = (uptime("VM 3", 100, 60), uptime("VM 4", 100, 60), uptime("VM 5", 9, is_upper_bound=True))
     assert rows("Availability", availability=replace(RECORD, guests=guests)) == [
-        ("VM 3 and VM 4", "99.8842%", "40 s", "60 s", "never", "0", "0"),
-        ("VM 5", "99.9895%", "up to 9 s", "0", "never", "0", "0"),
-        ("2 others running now", "100%", "0", "0", "never", "0", "0"),
+        ("VM 3 and VM 4", "99.8842%", "40 s", "60 s", "never", "0", "100%"),
+        ("VM 5", "99.9895%", "up to 9 s", "0", "never", "0", "100%"),
+        ("2 others running now", "100%", "0", "0", "never", "0", "100%"),
     ]
 
 
@@ -81,6 +81,22 @@ def test_failed_io_is_not_ruled_out_for_a_time_in_an_unknown_state():
     guests = unseen, replace(unseen, name="VM 4", failed_io_count=1)
     failed_io = [row[4] for row in rows("Availability", availability=replace(RECORD, guests=guests))]
     assert failed_io == ["none seen", "once", "never"]
+
+
+def test_a_guest_with_unknown_time_reads_100_percent_only_beside_its_coverage():
+    unseen = replace(uptime("VM 3", 0), unknown_seconds=90, available_seconds=DAY - 90, counted_seconds=DAY - 90)
+    record = replace(RECORD, guests=(unseen,))
+    row, _ = rows("Availability", availability=record)
+    assert (row[1], row[-1]) == ("100%", "99.8958%, 90 s unknown")
+    doubt = "May have been down in the unknown time, as after a crash of the node: VM 3."
+    assert doubt in blocks("Availability", availability=record)
+
+
+def test_each_node_has_its_own_time_without_a_lun():
+    downtimes = [LunDowntime((node,), ("w",), seconds, 0, False) for node, seconds in (("n2", 91), ("n1", 73))]
+    fields = {"availability": replace(RECORD, luns_by_node=tuple(downtimes)), "lun_names": {"w": "db"}}
+    assert "LUNs were without I/O for up to 91 s on n2 and 73 s on n1." in blocks("Availability", **fields)
+    assert rows("Availability", **fields)[1:] == [("db", "n2", "91 s", "0"), ("db", "n1", "73 s", "0")]
 
 
 def test_other_guests_are_unknown_if_an_outage_did_not_have_all_guests():
@@ -105,9 +121,21 @@ def test_a_weak_point_names_its_guests_and_a_reboot_its_loss():
     found = redundancy(followed(unplugged(users=running("VM 104 (erp)")), column("n2")))
     assert {node for doubt in found.after_reboot_unknown for node in doubt.nodes} == {"n1", "n2"}
     found = replace(found, after_reboot=(AfterReboot("n2", "after a reboot, LUN lun has no map", ""),))
-    weak, reboot = rows("Not redundant now", redundancy=found)
+    weak, reboot = rows("Redundancy now", redundancy=found)
     assert weak[1] == "only way to LUN lun on n1: VM 104 (erp)"
     assert reboot == ("n2", "after a reboot, LUN lun has no map")
+
+
+def test_a_weak_point_names_its_smallest_component():
+    (weak,) = rows("Redundancy now", redundancy=redundancy(followed(unplugged(), column("n2"))))
+    assert weak[0] == "n1 b (fabric B), or all of fabric B"
+
+
+@pytest.mark.parametrize(("other", "needed"), [(column("n2"), set()), (unplugged("n2"), {"n2"})])
+def test_components_are_no_weak_points_for_luns_that_are_already_lost(other, needed):
+    found = redundancy(followed(column("n1", {"lun": "dddd"}, pairs=fc("down", "down")), other))
+    assert {point.reason.split()[-1] for point in found.weak_points} == needed
+    assert (found.pathless, [part for part in found.can_fail if part.startswith("controller")]) == (("n1",), [])
 
 
 def test_a_worse_port_has_its_chart_and_the_last_note_about_it():

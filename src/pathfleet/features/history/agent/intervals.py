@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from itertools import groupby
+from itertools import chain, groupby
 from operator import itemgetter
 from sqlite3 import Connection
 
@@ -14,6 +14,7 @@ from msgspec.structs import astuple
 from pathfleet.features.history.core import availability as figures
 from pathfleet.features.history.core.availability import KINDS, Intervals, Recorded, Selection
 from pathfleet.features.history.core.document import Availability
+from pathfleet.features.history.core.episodes import Episode
 from pathfleet.features.history.core.hits import Share
 from pathfleet.features.history.core.packing import DAMAGE, ONLY_LUNS, Row, decode_reach, decode_times
 
@@ -47,15 +48,18 @@ def rows_of(db: Connection, key: Key) -> list[Row]:
     return [Row(*row) for row in db.execute(query, key)]
 
 
-def availability(db: Connection, selection: Selection, idle_until: int | None = None) -> Availability:
-    """Return the figures of a range. `idle_until`: nothing has changed from the last write to this time."""
+def availability(
+    db: Connection, selection: Selection, written_until: int | None = None, held: Iterable[Episode] = ()
+) -> Availability:
+    """Return the figures of a range. The file has all up to `written_until`, and the `held` episodes have the rest."""
     watched = db.execute("SELECT start, end FROM watched_1").fetchall()
-    if idle_until:
-        watched += db.execute("SELECT time, ? FROM alive WHERE time < ?", (idle_until, idle_until)).fetchall()
+    if written_until:
+        watched += db.execute("SELECT time, ? FROM alive WHERE time < ?", (selection.until,) * 2).fetchall()
     copied = db.execute("SELECT start, end FROM copied_1").fetchall()
     query = "SELECT start, end FROM episode_1 WHERE id = 'node-not-reporting:' || ?"
     unreported = {node: db.execute(query, (node,)).fetchall() for node in selection.running}
-    return figures.availability(selection, _record(db, selection), watched, copied, unreported)
+    record = chain(_record(db, selection), figures.record_of(held, selection.until))
+    return figures.availability(selection, record, watched, copied, unreported, written_until=written_until)
 
 
 def luns_of(db: Connection, causes: Sequence[str], since: int, until: int) -> set[str]:

@@ -190,11 +190,12 @@ class Recorder:
         return replace(found, trouble=self._trouble or copying or self._moved, unseen=self._unseen(held))
 
     async def availability(self, selection: Selection) -> Availability:
-        """Return the figures of a range, which ends before any change that waits for a write. Raises StoreError."""
+        """Return the figures of a range, with the harm that waits for a write. Raises StoreError."""
         written_until = self._written_until() if self._is_recording else None
-        until = max(selection.since, min(selection.until, written_until or self._now()))
-        read = partial(intervals.availability, selection=replace(selection, until=until), idle_until=written_until)
-        return await self.read(read)
+        until_now = replace(selection, until=max(selection.since, min(selection.until, self._now())))
+        latest = (*self._episodes.current.values(), *self._episodes.ended, *self._own_outages())
+        held = [episode for episode in latest if not episode.is_passing]
+        return await self.read(lambda db: intervals.availability(db, until_now, written_until, held))
 
     async def slow_times(self, since: int, until: int, is_wanted: Callable[[str], bool]) -> SlowRecord:
         """Return the slow times of some guests and LUNs in a range. Raises StoreError."""
@@ -539,4 +540,5 @@ def _uptime() -> float:
 
 def _is_damage(error: Exception) -> bool:
     code = getattr(error.__cause__, "sqlite_errorcode", 0) & 0xFF
-    return isinstance(error, msgspec.DecodeError) or code in _DAMAGED
+    has_invalid_text = "Could not decode to UTF-8" in str(error.__cause__)  # Python finds that, so it has no code
+    return isinstance(error, msgspec.DecodeError) or code in _DAMAGED or has_invalid_text

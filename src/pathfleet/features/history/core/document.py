@@ -225,8 +225,9 @@ class Uptime(Struct, frozen=True, rename="kebab"):
     """The figures of a guest, or of a LUN by its WWID. `nodes`: where it was harmed, or its state was unknown.
 
     A guest is without I/O while any of its LUNs is, and a LUN while it is on any node. `planned-seconds` are a part of
-    that time. `available` is the share (0 to 1) of `available-seconds` in the `counted-seconds`, which are the
-    recorded ones and all without I/O. `is-upper-bound`: of an impact, only the first start and last end are known.
+    that time. `available` is the share (0 to 1) of `available-seconds` in the `counted-seconds`, which are those with
+    and those without I/O. `coverage` is their share of the range. The rest is unrecorded or in `unknown-seconds`.
+    `is-upper-bound`: of an impact, only the first start and last end are known.
     """
 
     name: str
@@ -240,6 +241,17 @@ class Uptime(Struct, frozen=True, rename="kebab"):
     counted_seconds: int
     available: float | None
     is_upper_bound: bool
+    coverage: float
+
+
+class LunDowntime(Struct, frozen=True, rename="kebab"):
+    """The time for which each of these `luns` was without I/O on each of these `nodes`."""
+
+    nodes: tuple[str, ...]
+    luns: tuple[str, ...]
+    without_io_seconds: int
+    planned_seconds: int
+    is_upper_bound: bool
 
 
 class Availability(Struct, frozen=True, rename="kebab"):
@@ -248,7 +260,8 @@ class Availability(Struct, frozen=True, rename="kebab"):
     All others were available for the `recorded-seconds`, whose share (0 to 1) is `recorded`. In the `unrecorded`
     spans, no agent recorded, the cluster store was away, or a clock skipped the time.
     `incomplete-nodes` had an outage without reporting all their guests. `unobserved-guests` had failed I/O or a
-    stopped thin pool while their state was unknown, so their figures can lack a pause.
+    stopped thin pool while their state was unknown, so their figures can lack a pause. `luns-by-node` has the
+    outages of LUNs for each node alone, the longest first.
     """
 
     since: int
@@ -260,3 +273,4 @@ class Availability(Struct, frozen=True, rename="kebab"):
     luns: tuple[Uptime, ...] = ()
     incomplete_nodes: tuple[str, ...] = ()
     unobserved_guests: tuple[str, ...] = ()
+    luns_by_node: tuple[LunDowntime, ...] = ()

@@ -88,6 +88,7 @@ class WeakPoint(Struct, frozen=True):
     """A component for which `impact` has the `answer` `no` or `cannot-tell`.
 
     `includes`: the ids of further components with that answer, all of whose connections need this one too.
+    `smallest`: the titles of those of them that include no other.
     """
 
     id: str
@@ -95,13 +96,15 @@ class WeakPoint(Struct, frozen=True):
     answer: Answer
     reason: str
     includes: tuple[str, ...]
+    smallest: tuple[str, ...] = ()
 
 
 class Redundancy(Struct, frozen=True, rename="kebab"):
     """The components whose failure would or may harm LUNs now, and the ids of those that `can-fail`, each alone.
 
     Whole arrays and nodes are in neither list. `unknown`: the nodes that do not report. `after-reboot`: what nodes
-    lack after their next boot. `after-reboot-unknown`: why they may lack more.
+    lack after their next boot. `after-reboot-unknown`: why they may lack more. `pathless`: the nodes with LUNs that
+    have no path now. A component that only these wait for is in neither list.
     """
 
     weak_points: tuple[WeakPoint, ...]
@@ -109,3 +112,4 @@ class Redundancy(Struct, frozen=True, rename="kebab"):
     unknown: tuple[str, ...]
     after_reboot: tuple[AfterReboot, ...]
     after_reboot_unknown: tuple[Doubt, ...]
+    pathless: tuple[str, ...] = ()

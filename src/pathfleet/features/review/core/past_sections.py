@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
@@ -13,7 +13,7 @@ from pathfleet.core.text.words import count, listed
 from pathfleet.features.history.core import words
 from pathfleet.features.history.core.days.document import ArrayCapacity, Trends
 from pathfleet.features.history.core.days.rows import DAY_SECONDS
-from pathfleet.features.history.core.document import Availability, Uptime
+from pathfleet.features.history.core.document import Availability, LunDowntime, Uptime
 from pathfleet.features.history.core.incidents.document import Incident, by_severity
 from pathfleet.features.history.core.spans import Span, joined, length
 from pathfleet.features.history.core.words import moment
@@ -30,10 +30,10 @@ _WORST: Final = 3
 _KINDS: Final = {"error": "error", None: "unknown", "warning": "warning", "info": "planned"}
 _NO_RECORD: Final = "Cannot tell: this was not recorded."
 _SHARES: Final = (
-    "Shares are of all recorded time, also for a guest that ran only for a part of it. "
-    "Planned time without I/O and unknown time count against them."
+    "Available is a share of the observed time, even for a guest that ran only for a part of it. "
+    "Planned time without I/O counts against it. Coverage is the share of the range that was observed."
 )
-_UPTIME_HEADS: Final = ("Available", "No I/O", "Planned", "Failed I/O", "Last path", "Unknown")
+_UPTIME_HEADS: Final = ("Available", "No I/O", "Planned", "Failed I/O", "Last path", "Coverage")
 _MEASURES: Final = {
     "drops": "drops a day",
     "link-errors": "link errors a day",
@@ -92,7 +92,7 @@ def availability(report: SanReport, most: int) -> Iterator[Block | Detail]:
         yield _NO_RECORD
         return
     named = max(most // 3, 2)
-    rows = _uptime_rows(record.guests, str, named)
+    rows = _uptime_rows(record, named)
     if report.other_guests:
         rows.insert(most - 1, _other_guests(report, record))  # the last row that is shown
     yield Table(("Guest", *_UPTIME_HEADS), rows[:most])
@@ -102,10 +102,10 @@ def availability(report: SanReport, most: int) -> Iterator[Block | Detail]:
         harmed = sum(bool(guest.without_io_seconds or guest.failed_io_count) for guest in record.guests)
         unknown = sum(bool(guest.unknown_seconds) for guest in record.guests)
         yield f"In all, {count(harmed, 'guest')} had an outage, and {unknown:,} had unknown time. JSON has each."
-    luns = [lun for lun in record.luns if lun.without_io_seconds]
-    yield _lun_outages(luns, report.lun_names.__getitem__)
-    yield Detail(Table(("LUN", *_UPTIME_HEADS), _uptime_rows(luns, report.lun_names.__getitem__, named)))
-    if rows or luns:
+    if unseen := [guest.name for guest in record.guests if guest.unknown_seconds]:
+        yield f"May have been down in the unknown time, as after a crash of the node: {listed(unseen, named)}."
+    yield from _lun_outages(record.luns_by_node, report.lun_names, named)
+    if rows:
         yield Detail(_SHARES)
     if report.component:
         yield Detail("This covers the LUNs that have or had a path through the component, whatever caused an outage.")
@@ -121,35 +121,53 @@ def _doubts(report: SanReport, record: Availability) -> Iterator[str]:
         yield f"Not all guests on {listed(report.guests_unknown)} are known now."
 
 
-def _lun_outages(luns: Sequence[Uptime], label: Callable[[str], str]) -> str:
-    if not luns:
-        return "No outage of a LUN was recorded."
-    longest = _time(max(lun.without_io_seconds for lun in luns))
-    return f"Without I/O for up to {longest} each: {listed((f'LUN {label(lun.name)}' for lun in luns), 2)}."
+def _lun_outages(downtimes: Sequence[LunDowntime], labels: Mapping[str, str], named: int) -> Iterator[Block | Detail]:
+    if not downtimes:
+        yield "No outage of a LUN was recorded."
+        return
+    longest: dict[str, str] = {}
+    rows = []
+    for downtime in downtimes:
+        for node in downtime.nodes:
+            longest.setdefault(node, f"{_time(downtime.without_io_seconds)} on {node}")
+        luns = listed((labels[wwid] for wwid in downtime.luns), named)
+        rows.append((luns, listed(downtime.nodes, named), *_times_without_io(downtime)))
+    yield f"LUNs were without I/O for up to {listed(longest.values())}."
+    yield Detail(Table(("LUN", "Node", "No I/O", "Planned"), rows))
 
 
-def _uptime_rows(uptimes: Iterable[Uptime], label: Callable[[str], str], named: int) -> list[Sequence[str]]:
-    """Return one row for all that have the same figures."""
+def _uptime_rows(record: Availability, named: int) -> list[Sequence[str]]:
+    """Return one row for all guests that have the same figures."""
     names_by_figures = defaultdict[tuple[str, ...], list[str]](list)
-    for uptime in uptimes:
-        names_by_figures[_figures(uptime)].append(label(uptime.name))
+    for uptime in record.guests:
+        names_by_figures[_figures(uptime, record.until - record.since)].append(uptime.name)
     return [(listed(names, named), *figures) for figures, names in names_by_figures.items()]
 
 
-def _figures(uptime: Uptime) -> tuple[str, ...]:
-    def time(seconds: int) -> str:
-        if not seconds:
-            return "0"
-        return f"up to {_time(seconds)}" if uptime.is_upper_bound else _time(seconds)
+def _harm_time(seconds: int, figures: Uptime | LunDowntime) -> str:
+    if not seconds:
+        return "0"
+    return f"up to {_time(seconds)}" if figures.is_upper_bound else _time(seconds)
 
-    no_failure = "none seen" if uptime.unknown_seconds else "never"
+
+def _times_without_io(figures: Uptime | LunDowntime) -> tuple[str, str]:
+    """Return the unplanned and the planned time."""
+    unplanned_seconds = figures.without_io_seconds - figures.planned_seconds
+    return _harm_time(unplanned_seconds, figures), _harm_time(figures.planned_seconds, figures)
+
+
+def _figures(uptime: Uptime, range_seconds: int) -> tuple[str, ...]:
+    no_failure = "never"
+    coverage = percent(uptime.counted_seconds, range_seconds)
+    if uptime.unknown_seconds:
+        no_failure = "none seen"
+        coverage += f", {_harm_time(uptime.unknown_seconds, uptime)} unknown"
     return (
         percent(uptime.available_seconds, uptime.counted_seconds),
-        time(uptime.without_io_seconds - uptime.planned_seconds),
-        time(uptime.planned_seconds),
+        *_times_without_io(uptime),
         {0: no_failure, 1: "once"}.get(uptime.failed_io_count, f"{uptime.failed_io_count} times"),
-        time(uptime.last_path_seconds),
-        time(uptime.unknown_seconds),
+        _harm_time(uptime.last_path_seconds, uptime),
+        coverage,
     )
 
 
@@ -158,7 +176,7 @@ def _other_guests(report: SanReport, record: Availability) -> Sequence[str]:
     title = f"{count(len(report.other_guests), 'other' if record.guests else 'guest')} running now"
     if record.incomplete_nodes or not record.recorded_seconds:
         return title, "unknown", "?", "?", "?", "?", "?"
-    return title, "100%", "0", "0", "never", "0", "0"
+    return title, "100%", "0", "0", "never", "0", percent(record.recorded_seconds, record.until - record.since)
 
 
 def incidents(report: SanReport, *, is_brief: bool) -> Iterator[Block]:

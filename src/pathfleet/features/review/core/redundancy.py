@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
-from pathfleet.core.fabric.impact.answer import Impact, luns_of, nodes_of
+from msgspec.structs import replace
+
+from pathfleet.core.fabric.answers import verdict
+from pathfleet.core.fabric.impact.answer import Answer, Impact, luns_of, nodes_of
+from pathfleet.core.fabric.model import path_states
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.state.san_state import SanState
 from pathfleet.core.report.cause_users import name_or_count, named
-from pathfleet.core.text.typed_names import natural
+from pathfleet.core.text.typed_names import in_order, natural
 from pathfleet.core.text.words import count, listed
 from pathfleet.features.review.core.document import Redundancy, WeakPoint
 
@@ -25,21 +30,45 @@ def redundancy(san: Fabric, only: Collection[str] | None = None) -> Redundancy:
     answers = san.document(with_answers=True).answers
     parts = [san.parts[part_id] for part_id in answers if only is None or part_id in only]
     judged = [part for part in parts if part.kind not in _NEVER_REDUNDANT]
-    weak_points = []
-    for answer in ("no", "cannot-tell"):
-        groups = _by_widest([part for part in judged if answers[part.id] == answer])
-        for place, (part, *included) in enumerate(groups):
-            reason = _reason(san.effect([part.id]), san) if place < _MOST_EXPLAINED else "see `pathfleet impact`"
-            includes = tuple(other.id for other in included)
-            weak_points.append(WeakPoint(part.id, san.title(part), answers[part.id], reason, includes))
+    needed = [part for part in judged if answers[part.id] == "no"]
+    state = san.san_state
+    pathless = {group.node for group in state.graph.luns if not path_states.working(group, state.graph)}
+    if pathless:  # `impact` also refuses all that these LUNs need to get a path back
+        needed = _needed_by_working_luns(needed, state)
+    doubted = [part for part in judged if answers[part.id] == "cannot-tell"]
     rebooted = san.reboots([part for part in parts if part.kind == "node"])
     return Redundancy(
-        weak_points=tuple(weak_points),
+        weak_points=(*_weak_points(needed, "no", san), *_weak_points(doubted, "cannot-tell", san)),
         can_fail=tuple(part.id for part in judged if answers[part.id] in ("yes", "without-spare")),
         unknown=san.unknown,
         after_reboot=rebooted.after_reboot or (),
         after_reboot_unknown=rebooted.after_reboot_unknown,
+        pathless=tuple(in_order(pathless)),
     )
+
+
+def _weak_points(parts: Sequence[Part], answer: Answer, san: Fabric) -> Iterator[WeakPoint]:
+    for place, (part, *included) in enumerate(_by_widest(parts)):
+        reason = _reason(san.effect([part.id]), san) if place < _MOST_EXPLAINED else "see `pathfleet impact`"
+        includes = tuple(other.id for other in included)
+        smallest = tuple(map(san.title, _narrowest(included)))
+        yield WeakPoint(part.id, san.title(part), answer, reason, includes, smallest)
+
+
+def _needed_by_working_luns(parts: Iterable[Part], state: SanState) -> list[Part]:
+    """Return those parts without which further LUNs would have no path."""
+    working = tuple(group for group in state.graph.luns if path_states.working(group, state.graph))
+    answers = verdict.document(replace(state, graph=replace(state.graph, luns=working)), with_answers=True).answers
+    return [part for part in parts if answers[part.id] == "no"]
+
+
+def _narrowest(parts: Iterable[Part]) -> list[Part]:
+    """Return the parts that include no other. Of those with the same connections, the likeliest to break stays."""
+    narrowest: list[Part] = []
+    for part in sorted(parts, key=lambda part: (part.through.bit_count(), KINDS.index(part.kind), natural(part.id))):
+        if all(other.through & ~part.through for other in narrowest):
+            narrowest.append(part)
+    return narrowest
 
 
 def _by_widest(parts: Sequence[Part]) -> list[list[Part]]:

@@ -27,7 +27,7 @@ def outline(report: SanReport, most: int, *, is_brief: bool = False) -> Outline:
     subject = ": ".join(filter(None, (report.cluster or "SAN", report.component)))
     sections = {
         "Coverage": _coverage(report),
-        "Not redundant now": _redundancy(report.redundancy),
+        "Redundancy now": _redundancy(report.redundancy),
         "Failover": _failovers(report, is_brief=is_brief),
         "Availability": past.availability(report, most),
         "Incidents": past.incidents(report, is_brief=is_brief),
@@ -71,13 +71,15 @@ def _redundancy(redundancy: Redundancy) -> Iterator[Block | Detail]:
     needed = []
     doubted = defaultdict[str, list[str]](list)
     for point in redundancy.weak_points:
-        title = point.title
-        if point.includes:
-            title += f" (with {count(len(point.includes), 'more component')})"
-        if point.answer == "no":
-            needed.append((title, point.reason))
+        if point.answer != "no":
+            more = f" (with {count(len(point.includes), 'more component')})" if point.includes else ""
+            doubted[point.reason].append(point.title + more)
+        elif point.smallest:
+            needed.append((f"{listed(point.smallest)}, or all of {point.title}", point.reason))
         else:
-            doubted[point.reason].append(title)
+            needed.append((point.title, point.reason))
+    if redundancy.pathless:
+        yield f"LUNs on {listed(redundancy.pathless)} have no path now. What only they need is left out."
     yield Table(("Component", "Why"), needed)
     for reason, titles in doubted.items():
         yield f"Cannot tell for {listed(titles)}: {reason}."
@@ -87,7 +89,7 @@ def _redundancy(redundancy: Redundancy) -> Iterator[Block | Detail]:
         others = count(len(redundancy.can_fail), "other component" if redundancy.weak_points else "component")
         yield f"{others} can fail without an outage, one at a time."
         yield Detail("A whole array or node is never redundant.")
-    elif not redundancy.weak_points:
+    elif not (redundancy.weak_points or redundancy.pathless):
         yield "No port, switch or controller is known."
     yield Table(("Node", "Loss"), [(loss.node, loss.text) for loss in redundancy.after_reboot])
     for doubt in redundancy.after_reboot_unknown:
