@@ -94,7 +94,7 @@ async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded:
     assert len(text.splitlines()) - len(failover) <= 2 * 25, text
     assert "Not recorded: " in text
     assert "In all, 8 guests had an outage" in text
-    assert "LUNs were without I/O for up to 392 s on pve3." in text
+    assert "LUNs were without I/O for up to 392 s on pve3, 280 s on pve1" in text
     assert re.findall(r"no path for (\d+) s", text) == ["112", "70", "60"]
     more = re.search(r"and 6 more in `pathfleet (history[^`]*)`:\s+5\s+errors,\s+1\s+warning", text)
     listed = await run_beside(*more[1].split(), api_socket=str(recorded.settings.api_socket_file))

@@ -459,16 +459,21 @@ async def calm(cluster: Cluster) -> AsyncIterator[Recorder]:
 
 @table(
     ("broken", "seconds"),
-    {"nothing changes": ([], 60), "a change waits for its write": ([Fault("break", "switch-a")], 20)},
+    {
+        "nothing changes": ([], 0),
+        "an outage waits for its write": ([Fault("break", "switch-a"), Fault("break", "switch-b")], 40),
+    },
 )
-async def test_the_figures_reach_to_the_present_or_to_the_first_unwritten_change(cluster, broken, seconds):
+async def test_the_figures_reach_to_the_present(cluster, broken, seconds):
     async with calm(cluster) as recorder:
         start = int(cluster.now)
         cluster.now += 20
         await cluster.has(*broken)
+        await until(lambda: recorder.outages(Wanted(start, start + DAY)), lambda found: found.outages or not broken)
         cluster.now += 40
         found = await recorder.availability(Selection(start, start + DAY))
-    assert (found.until - start, found.recorded_seconds) == (seconds, seconds)
+    assert (found.until - start, found.recorded_seconds) == (60, 60)
+    assert max((lun.without_io_seconds for lun in found.luns), default=0) == seconds
 
 
 @table(("content", "is_held"), {"a file is damaged": (b"{", True), "no news": (None, False)})
