@@ -48,7 +48,7 @@ async def recorded(tmp_path) -> AsyncIterator[Site]:
         title = f"Switch {MARKUP} is down"
         outages.record(db, "switch:A/1", title, start, start + 112, harm="no-path", nodes=("pve3",), guests=guests)
         outages.record(db, "switch:C/1", "Switch 1 of fabric C is down", now - 60, now - 30, guests=())
-        faults.add(db, [], [(now - 10 * DAY, now)])
+        faults.add(db, [], [(now - 10 * DAY, now + 60)])  # no gap while the node starts
         tables.alive(db, now)
 
     with outages.opened(tmp_path) as file:
