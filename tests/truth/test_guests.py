@@ -108,7 +108,7 @@ async def test_paths_that_are_down_or_planned_do_not_count(site):
     assert _answer(site)[0] == ("pve2", "pve3")
     assert _answer(site, "fabric:A") == (("pve3",), ("pve2",), (), {"pve2": "no-path"})
     await site.start("pve3", force=True)
-    assert _answer(site) == (("pve2",), ("pve3",), (), {"pve3": "maintenance"})
+    assert _answer(site) == (("pve2",), ("pve3",), (), {"pve2": "fewer-paths", "pve3": "maintenance"})
     await site.breaks("pve2")
     assert _answer(site)[:3] == ((), ("pve3",), ("pve2",))
 
