@@ -228,7 +228,7 @@ async def test_rows_keep_their_order_while_the_pointer_is_over_the_table(cluster
     speech = replace(scene.troubled()["pve3"], maps=scene.lost(scene.HEALTHY, 9, 0))
     await scene.say(here.memory, "pve3", speech)
     await expect(cell(cluster_page, "vm-test-01", "pve3")).to_have_accessible_name("failed 0/4")
-    assert (await names(cluster_page))[-1] == "vm-test-01"
+    assert (await names(cluster_page))[-3:] == ["vm-test-01", "archive", "scratch"]
     await cluster_page.mouse.move(5, 5)
     await expect(cluster_page.locator("tbody .name").nth(1)).to_have_text("vm-test-01")
 

@@ -16,7 +16,9 @@
   const text = $derived(route.query.get("text") ?? "");
   const finds = $derived(finder(text));
   const wwids = $derived(new Set([...status.rows.keys(), ...Object.keys(current.index?.wwids ?? {})]));
-  const luns = $derived([...wwids].map(describe).sort((a, b) => byArray(status.rows.get(a.wwid), status.rows.get(b.wwid)) || byLabel(a.name, b.name)));
+  const luns = $derived(
+    [...wwids].map(describe).sort((a, b) => byArray(status.rows.get(a.wwid), status.rows.get(b.wwid)) || byLabel(a.name, b.name)),
+  );
   const rows = $derived(
     luns.filter(({ wwid, name, alias, head }) =>
       finds([wwid, name, alias, head?.array, head?.["array-label"], ...(head?.storages ?? [])].join(" ")),
