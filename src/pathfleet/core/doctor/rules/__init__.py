@@ -4,7 +4,7 @@ To add a rule, put a function into the module of a related rule, such as `paths.
 
     @rule(
         "many-paths",  # the code, which never changes
-        "warning",  # it sends an alert, unless `is_advice=True`
+        "warning",  # or "error" or "info"; with `is_advice=True`, it sends no alert and leaves the status OK
         "The LUN has more paths than its array supports.",  # the meaning: the fact and the risk
         "On NODE, compare `multipath -ll` with your zones.",  # the remedy
         title="{luns} {have} too many paths on {nodes}",
@@ -13,11 +13,12 @@ To add a rule, put a function into the module of a related rule, such as `paths.
     def many_paths(examined: Examined) -> Iterator[Match]:
         return per_lun((map_ for map_ in examined.maps() if map_.total > 32), "more than 32 paths")
 
-`findings.py` has the other properties of a `Rule`, and `per_lun`, `on_node` and `on_cluster`, which make matches.
+`../findings.py` has the other properties of a `Rule`, and `per_lun`, `on_node` and `on_cluster`, which make matches.
 
-* `problems/examined.py` has all that a rule can read. `maps()` is slow in a large cluster, so prefer a shortcut such
-  as `flagged()`. A rule that reads `examined.facts` needs `is_local=True` and its `needs`, or only the doctor runs it.
-  It makes its `Match` itself, as `paths.py` shows. If no value has your fact yet, see `core/facts/__init__.py`.
+* `../problems/examined.py` has all that a rule can read. `maps()` visits each map of each node, which is slow in a
+  large cluster. If your rule is about unhealthy maps, use a shortcut such as `flagged()`.
+* Only a rule that reads `examined.facts` needs `is_local=True` and its `needs`. Each node then runs it for itself. It
+  makes its own `Match`, as `paths.py` shows. If no value has your fact yet, see `core/facts/__init__.py`.
 * An error needs `error_if`, the harm without which it is only a warning.
 * A new module needs its place in `RULES` below, and a rule in `current/` its place in `_CURRENT_FAILURES`.
 * A remedy has complete commands in backticks, and placeholders in capitals. NODE, WWID and MAP are filled in, and
@@ -27,13 +28,14 @@ To add a rule, put a function into the module of a related rule, such as `paths.
 * Write no warnings about the state of the node, because the table in `core/fabric/guards.py` adds them by command.
   A new command that can hang or fail I/O needs a row there.
 
-Test it in `tests/core/doctor/rules/`, with the clusters of `tests/core/examined.py`:
+Test it in a file of `tests/core/doctor/rules/`. The helpers in this example are from `tests/core/examined.py`:
 
     def test_many_paths_are_a_warning():
         examined = healthy(facts={"a": facts("a", maps=(map_(paths_active=33, paths_total=33),))})
         assert [finding.nodes for finding in found(examined, "many-paths")] == [("a",)]
 
-`found` also runs all other rules, and compares each with and without the shortcuts. Then:
+`found` also runs all other rules, and compares each with and without the shortcuts. If your rule also matches the
+cluster of another test, that test can fail: check that the match is right, and then adapt its cluster. Then:
 
 1. Run `tools/write_reference.py` and `tools/write_openapi.py` with `.venv/bin/python`. Both documents list all codes.
 2. Give each new command a row in `tests/remedies/table.py`. One of pathfleet also needs a case in
