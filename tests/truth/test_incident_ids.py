@@ -53,6 +53,20 @@ def test_each_id_of_failed_io_leads_to_its_own_incident_on_each_node():
     rehearse(_FAILING + site(hosts=2), work)
 
 
+@pytest.mark.long
+def test_the_id_that_status_shows_for_a_component_does_not_lead_to_its_next_failure():
+    async def work(admin):
+        await admin.breaks("switch-a", wait=40)
+        problem = await admin.problem("part-down")
+        (name,) = re.findall(r"incident +(\S+)", (await admin.types(f"status {problem['short-id']}")).out)
+        await admin.repairs("switch-a", wait=150)
+        await admin.breaks("switch-a", wait=90)
+        (found,) = (await admin.reads(f"status {name}", on="pve2"))["incidents"]
+        assert (abs(found["start"] - problem["since"]) <= 10, found["end"] is None) == (True, False)
+
+    rehearse(site(hosts=2), work)
+
+
 @pytest.mark.parametrize("node", ["pve1", "pve2"])
 def test_an_unmapped_lun_is_not_blamed_on_the_links_of_an_earlier_failure(node):
     async def work(admin):

@@ -15,6 +15,7 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, Harm, Problem, ProblemImpact, Unchecked, listed
+from pathfleet.core.doctor.problems.short_ids import incident_of
 from pathfleet.core.doctor.silent_nodes import folded
 from pathfleet.core.fabric.model.ids import Mode
 from pathfleet.core.report.log_events import LogEvent
@@ -326,6 +327,7 @@ def _details(problem: Problem, width: int | None) -> Iterator[Line]:
     ]
     if problem.since:
         texts.append(("since", render.moment(problem.since)))
+    texts.append(("incident", incident_of(problem)))
     texts.append(("note", problem.note))
     if problem.mute:
         texts.append(("muted", mute_text(problem.mute)))

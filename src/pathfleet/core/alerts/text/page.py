@@ -14,6 +14,7 @@ from typing import Final
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.doctor.problems.outputs import Harm, Problem
+from pathfleet.core.doctor.problems.short_ids import incident_of
 
 _PROVISIONAL: Final = "The cause is not certain yet, because reports still arrive. `pathfleet status` has the latest."
 _INCIDENTS_NAMED: Final = 3
@@ -34,6 +35,8 @@ def sections(
     for condition in conditions:
         lines = [_take_unsaid(line, said) for line in _details(condition, summary, has_harm=bool(harms))]
         heading = f"{condition.problem.short_id}  Since {moment(condition.since or 0, now.zone)}.".lstrip()
+        if incident := incident_of(condition.problem):
+            heading += f" Incident {incident}."
         paragraphs.append("\n".join(filter(None, (heading, *lines))))
     return summary, paragraphs
 

@@ -63,6 +63,21 @@ def short_id_of(full: str) -> str:
     return long_id(full)[: _least_length(full)]
 
 
+def dated_id(short_id: str, start: int) -> str:
+    """Return the id of an incident: a short id, and the start of its fault in hexadecimal.
+
+    No counter could tell incidents apart, because each node records alone.
+    """
+    return f"{short_id}-{start:08x}"
+
+
+def incident_of(problem: Problem) -> str:
+    """Return an id that leads to this failure of a component, whose short id will also stand for its next one."""
+    if problem.cause and problem.since:
+        return dated_id(short_id_of(problem.cause), problem.since)
+    return ""
+
+
 def stands_for(text: str, full: str) -> bool:
     """Return whether a text is this id, or one of its short ids."""
     typed = text.strip().lower()

@@ -9,7 +9,7 @@ from typing import Final
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.node_impact import failed_io_id, paths_id
 from pathfleet.core.doctor.problems.outputs import IO_FAILED
-from pathfleet.core.doctor.problems.short_ids import short_id_of, stands_for
+from pathfleet.core.doctor.problems.short_ids import dated_id, short_id_of, stands_for
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.features.history.core.document import Outage
 from pathfleet.features.history.core.episodes import STORE
@@ -37,11 +37,8 @@ def short_id(fault: Outage) -> str:
 
 
 def incident_id(fault: Outage) -> str:
-    """Return an id that leads only to the incident of a fault: its short id, and its start in hexadecimal.
-
-    No counter could do that, because each node records alone, and an incident can get another main fault.
-    """
-    return f"{short_id(fault)}-{fault.start:08x}"
+    """Return an id that leads only to the incident of a fault, even after that has got another main fault."""
+    return dated_id(short_id(fault), fault.start)
 
 
 def time_in(text: str) -> int | None:

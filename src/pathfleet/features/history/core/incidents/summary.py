@@ -92,9 +92,13 @@ def _incident(
         actions=actions_about(group.members, actions),
         skipped=max(member.skipped for member in group.members),
         incident_id=incident_id(main),
-        fault_seconds=None if main.end is None else main.end - main.start - main.skipped,
+        fault_seconds=_seconds(main),
         guest_outages=guest_outages(_harms(group), named),
     )
+
+
+def _seconds(fault: Outage) -> int | None:
+    return None if fault.end is None else fault.end - fault.start - fault.skipped
 
 
 def _main_first(fault: Outage) -> tuple[float, ...]:
