@@ -7,7 +7,7 @@ from functools import partial
 from random import Random
 
 from tests.truth.deadlines.cases import simulate
-from tests.truth.year import story
+from tests.truth.year import shown_ids, story
 from tests.truth.year.site import Site, topology
 from tests.truth.year.truth import Truth, Witness, minus
 
@@ -57,6 +57,7 @@ async def _ask(site, truth, ranges):
             for moment in _moments(truth, ranges[0]):
                 command = f"top {guest.split()[1]} --at @{moment}"
                 answers.tops[node, guest, moment] = await site.admin.reads(command, on=node)
+    await shown_ids.look_up(site, truth, answers.reports[truth.hosts[0], *ranges[0]])
     return answers
 
 

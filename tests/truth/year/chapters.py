@@ -7,9 +7,10 @@
 `test_year.py` plays each chapter alone for some days, and all of them within the whole year.
 """
 
-from tests.truth.year import neighbors, stalls, stopped_agents
+from tests.truth.year import neighbors, shown_ids, stalls, stopped_agents
 
 CHAPTERS = {
+    "shown-ids": shown_ids,
     "neighbors": neighbors,
     "stalls": stalls,
     "stopped-agents": stopped_agents,
