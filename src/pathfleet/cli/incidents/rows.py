@@ -14,8 +14,8 @@ from pathfleet.features.history.core import words
 from pathfleet.features.history.core.document import Outage, Outages
 from pathfleet.features.history.core.incidents.document import Incident
 
-#: A row continues beside the times.
-INDENT: Final = 21
+#: The time and the id take half of a narrow screen, so a row continues below them.
+INDENT: Final = 4
 SHORT_INDENT: Final = 2
 _NAMED: Final = 3
 #: The agent may have to read its whole history.
