@@ -83,11 +83,11 @@ class Host:
         assert "no copy" not in said
 
     async def has_new_release(self):
-        """Return whether the host no longer sees the modules of the previous release."""
+        """Return whether the host sees exactly the modules of this source."""
         modules = "cd {} && find . -name '*.py' | sort | xargs cat | cksum"
         installed = await self.run("sh", "-c", modules.format("/usr/lib/pathfleet/pathfleet"))
-        released = await self.run("sh", "-c", modules.format(previous.source() / "pathfleet"))
-        return installed != released
+        current = await self.run("sh", "-c", modules.format(previous.REPOSITORY / "src/pathfleet"))
+        return installed == current
 
     @asynccontextmanager
     async def agent(self, log, launcher=AS_SERVICE):
