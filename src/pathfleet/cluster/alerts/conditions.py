@@ -42,6 +42,7 @@ class Conditions:
         examined = replace(view.examined(now), noticed=view.noticed)
         earlier = self._last_maps.follow(examined.columns)
         conditions = of_problems(view.problems(now), examined, view.for_alerts(now), earlier)
+        # a warning about one node waits for its `lag` too, because late reports can show a wider cause
         age_of_view = max(0, int(now - (view.fabric.pinned_at or now)))
         measured_lag = report_lag(examined.columns, view.fabric.clock_offsets)
         dated = []

@@ -22,7 +22,10 @@ _WRITE_SECONDS: Final = 3.0
 
 
 async def read(store: Store, now: int) -> Deliveries:
-    """Return all deliveries. If they cannot be read, all time is a gap."""
+    """Return which routes got which messages, including those that still wait.
+
+    If that cannot be read, all time is a gap, so that no output claims that a message was not sent.
+    """
     try:
         file = await store.read(deliveries.FILE)
         stored_record = await store.read(record.FILE)

@@ -152,12 +152,14 @@ class OwnAlerts:
         return tuple(impact.condition for impact in present if impact.is_due(time.monotonic()))
 
     async def run(self) -> None:
-        """Judge this node and send what is due, until cancelled."""
+        """Check this node for lost LUNs and failed I/O, and send what the cluster cannot, until cancelled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._report_store_failures())
             while True:
                 await asyncio.sleep(_STEP_SECONDS)
-                self._cluster_sender.has_clock_stepped()  # else a step would be noticed only at the next outage
+                # This is called only for its effect: a jump of the time of day is noticed at the next call. Without
+                # it, an old jump would count as new at the next outage, whose duration would then be unknown.
+                self._cluster_sender.has_clock_stepped()
                 if own := self._update_own_view():
                     await self._decide(own)
                 self._note_unsent()
@@ -178,8 +180,8 @@ class OwnAlerts:
                 known = Record(outages=self._state.store_failures)
                 # in a large cluster, the cluster's sender reads the routes sooner than this one
                 now = replace(self._now(()), routes=self._cluster_sender.routes or self._state.routes)
-                is_known_old = not self._cluster_sender.has_record
-                await self._cluster_sender.store_failure.step(why, now, senders, known, is_known_old=is_known_old)
+                is_count_old = not self._cluster_sender.has_record  # the number is then only from the state file
+                await self._cluster_sender.store_failure.step(why, now, senders, known, is_known_old=is_count_old)
 
     def _is_quorum_away(self) -> bool:
         """Return whether clean shutdowns have left no majority, as each reboot does in a cluster of two nodes."""
@@ -225,7 +227,10 @@ class OwnAlerts:
         return own
 
     def _note_unsent(self) -> None:
-        """Note for the state file since when each impact lacks its message, so that a crash loop cannot delay that."""
+        """Keep in the state file since when each impact has waited for its message.
+
+        An agent that keeps crashing would otherwise start that wait again each time, and never send.
+        """
         clock = time.monotonic()
         before = self._state.unsent
         names = self._own_view.unannounced(self._state.routes, time.time()) if self._own_view else set()
@@ -397,7 +402,10 @@ class OwnAlerts:
                 impact.is_decided = impact.has_had_store
 
     def _sent_alone(self) -> Record:
-        """Return the delivered alerts that wait for `_hand_over`. This node's sender can run first."""
+        """Return the alerts that this node has delivered itself, and has yet to hand over to the cluster.
+
+        The cluster's sender on this node can run before `_hand_over`, and would otherwise page for them again.
+        """
         if self.store_trouble or not self._state.deliveries:
             return Record()
         return Record(alerts=self._state.record.alerts)
@@ -424,7 +432,7 @@ class OwnAlerts:
         is_redundant = not state_before.deliveries and self._only_repeats_cluster()
         own = Record() if is_redundant else state_before.record
         before, after = await record_file.change_record(self._store, partial(node_handover.handed_over, own=own))
-        if self._state.record.alerts != state_before.record.alerts:  # the next step hands over the news
+        if self._state.record.alerts != state_before.record.alerts:  # changed during the write, so hand over again
             return
         finished = self._state.deliveries
         self._state = replace(self._state, record=Record(), deliveries=())

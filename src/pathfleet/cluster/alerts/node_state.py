@@ -41,7 +41,10 @@ class OwnState(Struct, frozen=True):
     store_failures: int = 0
 
     def restarted(self, boot: str | None) -> OwnState:
-        """Return the state with which a new agent begins."""
+        """Return the stored state as a new agent needs it: in the current format, and with this restart counted.
+
+        The monotonic times of `unsent` are valid only within one boot, so a reboot drops them.
+        """
         unsent = {}
         if boot is not None and boot == self.boot:
             unsent = {name: Unsent(impact.since, impact.restarts + 1) for name, impact in self.unsent.items()}

@@ -71,12 +71,13 @@ class OwnImpact:
         if self.is_handed_over or not node_impact.users_of(self.condition):
             return False
         has_lasted = self.last_seen - self.first_seen >= _HEAD_START_SECONDS
+        # an impact that is over needs no message from this node, unless a hung sender may have missed it
         keeps_deadline = self.is_present or (self.may_lack_standby and has_lasted)
         return keeps_deadline and clock - self.deadline_start >= _OVERDUE_SECONDS
 
     def informed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return the routes that are known to have the cluster's message about it."""
-        if self.is_decided:
+        if self.is_decided:  # the cluster has had enough time, so only a route with a waiting message lacks it
             return routes.keys() - node_handover.waiting_routes(self.cluster_record, self.condition)
         return node_handover.informed_routes(self.cluster_record, self.condition)
 
@@ -102,7 +103,11 @@ class OwnImpact:
         return bool(node_impact.users_of(self.condition)) and not self.is_decided and not self.is_covered_by_cluster
 
     def grow(self, clock: float) -> None:
-        """Note that further LUNs or users are affected. They share a deadline that is still running."""
+        """Note that further LUNs or users are affected, so that the cluster must announce the impact again.
+
+        The wait for the cluster starts over, unless earlier users still wait for their message, which must not be
+        delayed.
+        """
         if not self.has_unannounced_users:
             self.deadline_start = clock
         self.visible_to_cluster_since = clock
@@ -201,13 +206,16 @@ class OwnView:
     def _new_impact(
         self, condition: Condition, clock: float, *, was_overdue: bool, may_lack_standby: bool
     ) -> OwnImpact:
-        """Return an impact that is first seen now. Its deadline can have begun earlier."""
+        """Return an impact that is first seen now, with the start of its wait for a message from the cluster.
+
+        When that wait runs out, this node sends the alert itself. In two cases, a part of the wait has passed already.
+        """
         first_seen = clock
-        if was_overdue:  # a restart of the agent must not begin its wait again
+        if was_overdue:  # its wait had run out before the agent restarted, so only `_RESUMED_SECONDS` are left
             first_seen = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS
         deadline_start = first_seen
         # Failed I/O shows only when a path returns, so it keeps the deadline of the outage that has caused it.
-        # If another sender can step in, that would only race it.
+        # That hurry is only for when no other node may replace a hung sender. Otherwise both would send.
         if condition.kind == IO_FAILED and may_lack_standby:
             outage = self.impacts.get(node_impact.paths_id(self._node))
             if outage and outage.has_unannounced_users:
@@ -227,14 +235,17 @@ class OwnView:
                 impact.cluster_record = Record()
 
     def _joined(self, now: float, overdue: Collection[str], *, has_store: bool) -> list[Condition]:
-        """Return the unmuted conditions that are almost due, joined into one for lost LUNs and one for failed I/O."""
+        """Return the conditions for the two alerts that a node can send itself: lost LUNs, and failed I/O.
+
+        Each joins the unmuted conditions of its kind that are almost due, or all of them once its impact is known.
+        """
         examined = replace(self.view.examined(now), noticed=self.view.noticed)
         groups: dict[str | None, list[Condition]] = {}
         for condition in self.conditions:
             name = node_impact.own_id(condition, self._node)
             lasted = now - (condition.since or self._began[condition.id])
             is_known = name in self.impacts or name in overdue
-            # its impact will wait `_BRIEF_SECONDS` more
+            # an impact waits `_BRIEF_SECONDS` itself, so it must begin that much before the delay is over
             is_almost_due = lasted + _BRIEF_SECONDS >= node_impact.waiting_seconds(condition)
             if (is_known or is_almost_due) and not self._is_silenced(condition, examined):
                 groups.setdefault(name, []).append(condition)

@@ -187,7 +187,7 @@ async def _record_route_change(store: Store, name: str, state: RouteState | None
         waiting = deliveries.waiting(before or after) if state is None else ()
         dropped = (delivery for delivery in waiting if delivery.route == name)
         ended = [deliveries.given_up(delivery, "the notification target was removed", now) for delivery in dropped]
-        if not is_first:  # restored routes have no record, but may have got messages
+        if not is_first:  # None means "nothing was ever sent", which is unknown for routes restored from a backup
             before = before or Record()
         await alert_deliveries.add(store, ended, before, after, now)
 

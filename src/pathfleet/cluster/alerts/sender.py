@@ -286,9 +286,10 @@ class ClusterSender:
         return now - self._due_since >= self._place() * TURN_SECONDS
 
     async def _retry_for_later_release(self, later: set[str]) -> None:
-        """During an upgrade, try a page from this node each time that the nodes with the later release have failed.
+        """During an upgrade, retry each page that the nodes with the `later` release have failed to deliver.
 
-        Only a success is written to the record. Without that, each affected node would send its own copy.
+        This node otherwise leaves the alerts to them, but the fault may be in their network. It writes only a success
+        to the record, which keeps each affected node from sending its own copy.
         """
         running = (column.node for column in self._sender_columns() if has_running_agent(column, self._wall_clock()))
         if self._store.node != min(set(running) - later, default=None):
@@ -466,9 +467,9 @@ class ClusterSender:
     async def _write(self, following: Record) -> None:
         """Write a changed record to the store, and add its news to the cluster log. Raises StoreError."""
         if following != self.record:
-            if not self._is_record_later:
+            if not self._is_record_later:  # the record of a later release must not be overwritten
                 self._revision = await self._store.swap(record.FILE, record.encode(following), self._revision)
-            # only one node can write this record, so each line comes once
+            # only the node whose swap has succeeded gets here, so each line comes once; `sent_alone` is logged already
             for line in log_lines(self.record.alerts | self.sent_alone().alerts, following.alerts):
                 extras(self._store).add_to_log(line)
             self.record = following

@@ -68,7 +68,7 @@ class StoreFailureAlert:
         self._since: int | None = None  # when this node first noticed the failure
         self._turn = -1  # the last one that it has handled; turn 0 only prepares the message
         self._deliveries: list[Delivery] = []
-        #: The alert was prepared without the record, so its number of earlier outages may be out of date.
+        #: The agent has not read the cluster's record, so the count of `outages` in its own one may be out of date.
         self._is_count_old = False
         #: The record must not take the message over while this node sends it.
         self._sending = asyncio.Lock()
@@ -93,7 +93,10 @@ class StoreFailureAlert:
             await self._step(why, now, nodes, cluster_record)
 
     async def _step(self, why: str, now: Now, nodes: Sequence[str], cluster_record: Record) -> None:
-        """Act once in each turn: prepare the message, and deliver it if the turn is this node's."""
+        """Act once in each turn: prepare the message about the failed store, and deliver it in the turns of this node.
+
+        Turn 0 begins after `OUTAGE_SECONDS`, and only prepares. From turn 1 on, the `nodes` send one after the other.
+        """
         self._own_record, _ = on_this_clock(self._own_record, now)
         self._since = min(self._since or now.time, now.time)  # the clock may have been set back
         turn = (now.time - self._since - OUTAGE_SECONDS) // TURN_SECONDS
@@ -147,8 +150,10 @@ class StoreFailureAlert:
         action = f"run `pathfleet store check` on {self._node}"
         condition = replace(condition, problem=replace(condition.problem, action=action, remedy=_MEANWHILE))
         announced = follow(Record(), replace(now, conditions=(condition,), page=None, history_page=None))
+        # the routes and the times of their addition set this cluster apart from others
         id_parts = sorted(f"{name} {route.added}" for name, route in now.routes.items())
-        if self._is_count_old:  # with the id of an earlier failure, a mail program would hide the message
+        # an old count could repeat the id of an earlier failure, which a mail program would hide; so add the hour
+        if self._is_count_old:
             id_parts.append(str(now.time // 3600))
         name = message_id("begin", _ID, str(cluster_record.outages), *id_parts)
         return Record(
@@ -182,37 +187,42 @@ class StoreFailureAlert:
         )
 
     def with_results(self, cluster_record: Record) -> Record:
-        """Return the cluster's record with whether each route accepted or refused the message about the store.
+        """Return the cluster's record with each route's result for the message about the store.
 
-        A later success in that record counts more.
+        So a route shows as working or failing, although the record could not be written then. A result from before the
+        route's last success in that record is ignored.
         """
         for name, state in self._own_record.routes.items():
             last = cluster_record.routes.get(name, RouteState()).accepted or 0
             if state.accepted and state.accepted > last:
+                # the empty id notes the success without removing a waiting message
                 cluster_record = outbox.accepted(cluster_record, name, "", state.accepted)
             elif state.failing and state.failing > last:
                 cluster_record = failing(cluster_record, name, state.error, state.failing)
         return cluster_record
 
     async def forget_if_done(self, cluster_record: Record) -> None:
-        """Forget the failure once the store works again, if the cluster's record has its alert or none was ever due.
+        """Forget the alert about the store once the cluster's record has taken it over, or if it was never due.
 
-        Until then this node keeps the alert, so that `added_to` can hand it over.
+        Call it when the store works again. The node that adds the alert to that record raises its count of `outages`,
+        so a count that differs from the one stored with the alert shows the takeover.
         """
         async with self._sending:
             if self._is_count_old and self._own_record.alerts and _ID not in cluster_record.alerts:
-                # with the current count, `added_to` adds the alert, which still needs its end
+                # An old count can differ because of an earlier failure, which is no takeover. So take the current
+                # one, with which `added_to` adds this alert, and the cluster sends its end.
                 await self._save(replace(self._own_record, outages=cluster_record.outages))
             self._is_count_old = False
-            is_in_record = cluster_record.outages != self._own_record.outages
-            if self._own_record.alerts and (is_in_record or await self._was_never_due()):
+            is_taken_over = cluster_record.outages != self._own_record.outages
+            if self._own_record.alerts and (is_taken_over or await self._was_never_due()):
                 await self._save(Record())
             if not self._own_record.alerts:
                 self._since = None
                 self._turn = -1
 
     async def _was_never_due(self) -> bool:
-        """Return whether the failure ended before the first turn, and no other node has sent its message."""
+        """Return whether the store was back before any node had to send, so that neither message nor end is needed."""
+        # an alert from the file has another start, and the earlier agent may have passed its first turn
         is_from_before_restart = any(alert.since != self._since for alert in self._own_record.alerts.values())
         if self._turn > 0 or is_from_before_restart or self.accepted:
             return False

@@ -12,5 +12,8 @@ The life of an alert, of which `decision.follow` makes one step:
 An *outage* leaves LUNs without I/O. Its *impact* has the affected nodes, LUNs and *users* (guests, mounts, pools),
 each as a short hash, a *mark*. An outage is *overdue* if it cannot wait longer for its cause (`deadline`).
 An *item* is the entry of an alert in a message. Its *key* lets a receiver match the end to the beginning.
+A row *covers* an outage if it has paged for all its marks, so that the outage needs no further page.
+A *pager* is a route that gets only errors. A *finding* is a problem that blames no part of the SAN, unlike a *cause*.
+A *last report* is the one before a node fell silent. A *large* record has dropped details to fit into the store.
 A *column* has all that one node reports, and a *silent* node reports nothing now.
 """

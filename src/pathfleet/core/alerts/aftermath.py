@@ -67,10 +67,10 @@ def run_states(guests: Collection[Guest], columns: Mapping[str, Column]) -> dict
 
 
 def luns_of(interruption: Interruption, node: str) -> Collection[str] | None:
-    """Return the LUNs that an interruption has concerned on a node, None if it can be any."""
+    """Return the LUNs whose failures on a node belong to an interruption, None if those of any LUN can."""
     luns = {*interruption.luns, *interruption.other_luns}
     may_be_cut = len(luns) >= LUNS_KEPT
-    if not luns or may_be_cut or node in interruption.silent:
+    if not luns or may_be_cut or node in interruption.silent:  # a silent node has not reported what it has lost
         return None
     return luns
 

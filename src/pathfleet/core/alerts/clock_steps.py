@@ -61,7 +61,7 @@ def _corrected_alert(stored: Alert, now: Now) -> Alert:
     if alert == stored and not now.has_clock_stepped:
         return stored
     is_waiting_warning = not alert.is_announced and alert.severity != "error"
-    if is_waiting_warning and not alert.is_mistimed:
+    if is_waiting_warning and not alert.is_mistimed:  # only once, because a step counts for `NOTED_SECONDS`
         alert = replace(alert, since=now.time)  # a step ahead must not cut the delay of a warning short
     return replace(alert, is_mistimed=True)
 

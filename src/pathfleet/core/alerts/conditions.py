@@ -194,15 +194,15 @@ def _may_be_on(condition: Condition, nodes: Collection[str]) -> bool:
 
 
 def _successor_of_finding(former: str, conditions: Iterable[Condition]) -> str | None:
-    """Return the id of the condition in which a finding that has disappeared goes on, None if it is over.
+    """Return the id of the condition that continues a finding whose id is gone, so that its alert does not end.
 
-    That is the first one that reports the same fact about the same LUN or node. A warning continues no error.
+    That is the first one that reports the same fact about the same LUN or node. None if the problem is over.
     """
     code, _, subject = former.partition(":")
-    same_fact = {code, *partners([code])}
+    same_fact = {code, *partners([code])}  # the codes of all rules that can report this fact
     for condition in conditions:
         is_milder = BY_CODE[code].severity == "error" and condition.severity != "error"
-        if is_milder or condition.id == former:
+        if is_milder or condition.id == former:  # an error that has become a warning must end
             continue
         if condition.kind in same_fact and subject in ("cluster", *condition.nodes, *condition.luns):
             return condition.id
@@ -214,20 +214,21 @@ def _successor_of_finding(former: str, conditions: Iterable[Condition]) -> str |
 def _successor_of_flapping(
     former: str, conditions: Iterable[Condition], successor: Callable[[str], str | None]
 ) -> str | None:
-    """Return the id under which the fault of a part goes on that no longer counts as flapping, None if it is over.
+    """Return the id of the alert that continues one about a flapping part, None if the fault is over.
 
-    That is a wider part that flaps, or else the lasting failure of the same part.
+    That is a wider part that flaps, or else the lasting failure of the same part. `successor` maps the id of a former
+    cause to that of the current one, and returns the same id if its end is unknown.
     """
     wider = successor(former)
-    # a wider part that flaps too rarely for an alert of its own would keep this one open for days
     is_end_unknown = wider == former
+    # a wider part counts only if it has a condition: one that flaps rarely would keep this alert open for days
     if is_end_unknown or any(condition.id == wider for condition in conditions):
         return wider
     return successor(CauseId.parse(former).subject)  # a part that stays down is not repaired
 
 
 def is_harming(nodes: Collection[str], conditions: Iterable[Condition]) -> bool:
-    """Return whether LUNs on one of these nodes have no path, or had none by its last report."""
+    """Return whether one of these nodes has an error about lost paths, now or in its last report."""
     errors = (condition for condition in conditions if condition.severity == "error")
     on_nodes = (error for error in errors if overlap(nodes, error.nodes))
     return any(is_of_paths(error) or error.kind == LAST_REPORT_FAILED for error in on_nodes)

@@ -71,7 +71,10 @@ class Paged:
         self._just_acknowledged = {name for name, alert in alerts.items() if _is_just_acknowledged(alert, now)}
 
     def lacks(self, condition: Condition) -> frozenset[str]:
-        """Return the marks of an outage that no open error has announced."""
+        """Return the nodes, LUNs and users of an outage for which no open error has paged, as marks.
+
+        Only these can justify a further page.
+        """
         if condition.impact is None:
             return frozenset()
         # once it has paged, only further users are news, and not further nodes or LUNs
@@ -128,9 +131,9 @@ def _seems_to_cover(name: str, alert: Alert, condition: Condition) -> bool:
     if condition.kind == IO_FAILED:
         return name == condition.id and has_places  # only its own alert announces failed I/O
     if name == condition.id:
-        return (
-            has_guests or alert.marks_sent_at is None
-        )  # without announced marks, further guests cannot be recognized
+        # if its message has listed no guests, further ones cannot be recognized
+        return has_guests or alert.marks_sent_at is None
+    # another alert counts only if it is known to be about the paths of the same LUNs
     return bool(luns) and is_of_paths(alert.items[0]) and has_places and has_guests
 
 
@@ -176,7 +179,8 @@ def _not_before(condition: Condition, paged: Paged) -> int:
     if condition.appeared is None:
         return 0
     if condition.severity == "error":
-        may_return = condition.kind != LOGIN  # no repair elsewhere makes up for a missing login
+        # An outage that has paged can wait for its paths. But a login that the boot has left out does not return.
+        may_return = condition.kind != LOGIN
         return condition.appeared + _RETURN_SECONDS if may_return and paged.covers(condition) else 0
     # until the late reports are in, the failure or repair of a switch looks like faults of single nodes
     lag = condition.lag if len(condition.nodes) == 1 else 0
@@ -184,12 +188,13 @@ def _not_before(condition: Condition, paged: Paged) -> int:
 
 
 def undelivered_outages(record: Record, routes: Collection[str]) -> list[Message]:
-    """Return the waiting messages about outages of which no route has accepted any, so that no one is paged yet."""
+    """Return the waiting pages about outages that have reached no route, so that the sender hurries with them."""
     begins = [message for message in record.messages if message.event == "begin"]
     waiting_routes_by_key: dict[str, set[str]] = {}
     for message in begins:
         for item in filter(_is_outage, message.alerts):
             waiting_routes_by_key.setdefault(item.key, set()).update(message.to)
+    # an outage that all routes still wait for has reached none
     undelivered_keys = {key for key, to in waiting_routes_by_key.items() if to.issuperset(routes)}
     return [message for message in begins if any(item.key in undelivered_keys for item in message.alerts)]
 
@@ -205,9 +210,9 @@ def _is_outage(item: Item) -> bool:
 
 
 def announced_impact(alert: Alert, condition: Condition) -> str:
-    """Return the nodes, LUNs and users for which an alert has paged once this condition is sent, as its `impact`.
+    """Return the `impact` to store when a condition is sent: the marks for which its alert need not page again.
 
-    Those of earlier messages count only while it is an unmuted error.
+    The marks of earlier messages are dropped after a mute or a downgrade, so that their return is news.
     """
     if condition.impact is None:
         return ""
@@ -223,10 +228,10 @@ def with_further_places(alert: Alert, condition: Condition) -> Alert:
 
 
 def after_relapse(alert: Alert, condition: Condition, failed_io: Alert | None) -> Alert:
-    """Return the alert of an outage that is back, so that it pages again if the admin takes it for over.
+    """Return the alert of an outage that has returned, prepared to page again if it seemed to be over.
 
-    The alert of an outage stays open for a minute. But the `failed_io` alert can say meanwhile that it is over.
-    The users of the outage then no longer count as announced.
+    An outage that returns within a minute gets no new page, because its end was not sent. But a message about
+    `failed_io` in that minute reads like its end. So this drops its users from the announced marks.
     """
     over_since = alert.absent_since or alert.milder_since
     if not over_since or condition.impact is None:

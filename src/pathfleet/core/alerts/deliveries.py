@@ -163,6 +163,7 @@ def added(
     """
     stored = FORM.salvage(content)
     known = _with_gap_for_unlisted(stored, before, now)
+    # `outages` counts the failures of the store that were reported
     has_store_failed = before is not None and after.outages != before.outages
     if has_store_failed:  # any node may have reported that, without adding to the list
         known = _with_gap(known, min(known.until, now), now)
@@ -190,7 +191,11 @@ def _results(record: Record) -> _Results:
 
 
 def _with_gap_for_unlisted(known: _File | None, record: Record | None, now: int) -> _File:
-    """Return the file with a gap if the record shows that routes have accepted or lost messages that it lacks."""
+    """Return the file with a gap for the time in which a node has sent without adding to it.
+
+    That shows where the record's last success or count of lost messages for a route differs from the file's copy. The
+    gap lasts from the last write of the file until the latest such result.
+    """
     if known is None:  # without a file, all the past is unknown, unless the cluster has never had a route
         return _File(gaps=() if record is None else ((0, now),))
     results = _results(record or Record())

@@ -41,15 +41,15 @@ def ended(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
 
 
 def _remaining(rows: Rows, closed: set[str], downgraded: Rows, now: Now) -> Rows:
-    """Return the rows without the `closed` ones, and with the `downgraded` ones as open warnings.
+    """Return the rows that stay after the ends: without the `closed` ones, and the `downgraded` ones as warnings.
 
     A row stands alone again if it was part of a closed one, or if it is an error that was part of a downgraded one.
     """
     after = {name: row for name, row in rows.items() if name not in closed}
     for name, row in downgraded.items():
-        guests = row.guests if row.kind == IO_FAILED else ()  # that warning is still about them
-        # `revised_at` gives the message about a further error an id of its own
+        guests = row.guests if row.kind == IO_FAILED else ()  # only this warning still concerns its guests
         warning = in_state(row, State.OPEN, now.time)
+        # if it becomes an error again, `revised_at` gives that message a new id, which no receiver drops as a copy
         after[name] = replace(warning, revised_at=now.time, interruption=None, guests=guests)
     for name, row in after.items():
         if row.part_of in closed or (row.part_of in downgraded and row.severity == "error"):
@@ -58,7 +58,10 @@ def _remaining(rows: Rows, closed: set[str], downgraded: Rows, now: Now) -> Rows
 
 
 def _due(rows: Rows, now: Now) -> set[str]:
-    """Return the rows that end or are downgraded now, with the closing rows that belong to them."""
+    """Return the names of the rows that end or are downgraded now, because they have been better for a minute.
+
+    Their parts and the further causes of their outage follow early if they are over too, to share one message.
+    """
     changing = {name: row for name, row in rows.items() if state_of(row) in (State.EASING, *CLOSING)}
     due = grouping.due({name: entered(row) + OVER_SECONDS for name, row in changing.items()}, rows, now.time)
     over = {name: row for name, row in changing.items() if state_of(row) in CLOSING}
@@ -87,7 +90,7 @@ def _downgraded_rows(rows: Rows, due: set[str], now: Now) -> Rows:
     pagers = grouping.pagers(now.routes)
     now_warnings = {name: conditions[name] for name in due if state_of(rows[name]) is State.EASING}
     downgraded = {name: _as_warning(rows[name], condition, now) for name, condition in now_warnings.items()}
-    for name, row in rows.items():
+    for name, row in rows.items():  # a hidden error has no condition, so it takes the severity of its wider row
         is_hidden = name not in conditions and state_of(row) is not State.ENDING
         if is_hidden and row.part_of in now_warnings and row.severity == "error":
             severity = now_warnings[row.part_of].severity
@@ -141,7 +144,8 @@ def _end_message(rows: Rows, now_warnings: Rows, to: tuple[str, ...], now: Now) 
 def _downgrade_messages(downgraded: Rows, ending: Rows, now: Now) -> Iterator[Message]:
     """Yield the messages that turn errors into warnings, for the routes that get warnings.
 
-    People do not get one if the end of an `ending` row already has its news, or if failed I/O has only become old.
+    Mailboxes and chats are spared one without news: if the end of an `ending` row already names these warnings, or if
+    failed I/O has only become old. Programs always get it, because they track the severity.
     """
     routes_by_row = {name: row.to for name, row in downgraded.items()}
     for batch in grouping.batches(routes_by_row, downgraded, now.routes):
@@ -179,14 +183,14 @@ def _with_keys(message: Message, rows: Rows, now: Now) -> Message:
 
 
 def _standing_alone(name: str, row: Alert, now: Now) -> Alert:
-    """Return a row that has outlasted the wider one that it was part of.
+    """Return a row as an alert of its own again, because the wider alert that included it has ended.
 
-    If it is still open, it is sent again. Otherwise the admin would take the end of the wider one for the end of all.
+    If it is still open, `outlasted` makes it due again, or the admin would take that end for the end of all.
     """
     row = replace(row, part_of=None)
     if state_of(row) is not State.OPEN:
         return row
     is_present = any(condition.id == name for condition in now.conditions)
-    # an error whose problem is not found now must not count as the page of a later outage
+    # if its problem is out of sight, its stored marks must not suppress the page of a later outage
     impact = row.impact if is_present else NO_IMPACT
     return replace(row, outlasted=now.time, impact=impact)

@@ -36,7 +36,7 @@ def worst_incidents(problems: Iterable[Problem], examined: Examined) -> list[Pro
     These are the ones with the worst severity. Muted ones count only if all are muted.
     """
     incidents = [problem for problem in problems if problem.code == IO_FAILED]
-    if incidents and not may_alert(examined.columns):
+    if incidents and not may_alert(examined.columns):  # a warning that was closed before an upgrade must stay closed
         incidents = [problem for problem in incidents if problem.severity == "error"]
     worst = min(map(_urgency, incidents), default=None)
     return [problem for problem in incidents if _urgency(problem) == worst]
@@ -82,6 +82,7 @@ def _diagnosis(incidents: Sequence[Incident], matches: Iterable[Match], examined
         return ""
     all_details = (match.failed_io for match in matches if match.failed_io)
     details = next(details for details in all_details if details.incident_id == incidents[0].id)
+    # `details.arrays` has those that refused the I/O, and `went_down` names the parts that took all paths
     reason = _reason(incidents[0], examined, has_refused=bool(details.arrays))
     return f"Cause: {details.went_down}, so {reason}" if details.went_down else f"Cause: {reason}"
 

@@ -18,12 +18,12 @@ _PAUSE_SECONDS: Final = 60
 
 
 def with_unsent_news(condition: Condition, alert: Alert, now: int) -> Alert:
-    """Return an announced alert with `unsent_since` set if its condition has failures or guests that it has not sent.
+    """Return an announced alert, marked as due again if its condition has further failures or guests.
 
-    That time makes the alert due again, and begins the delay of that message.
+    Each of these has a mark. `unsent_since` is when the first one appeared that no message has, and starts its delay.
     """
     if condition.marks and alert.marks_sent_at is None and set(alert.nodes).issuperset(condition.nodes):
-        # its message had no marks to compare with, so all on the same nodes count as announced
+        # its message has stored no marks, so take the current ones as announced instead of paging again
         return replace(alert, marks=condition.marks, marks_sent_at=alert.since, unsent_since=None)
     if set(alert.marks).issuperset(condition.marks):  # all have been announced
         return replace(alert, unsent_since=None)
@@ -37,9 +37,10 @@ def _counts_as_first(alert: Alert) -> bool:
 
 
 def acknowledged(alert: Alert, now: int) -> Alert:
-    """Return a muted alert without the failure that waited for its message.
+    """Return an alert about failed I/O without its pending message, because an admin has acknowledged it.
 
-    The next failure needs its own delay, or it would be sent before all nodes have reported it, and then again.
+    If `unsent_since` stayed, the next failure would have no delay. It would then be sent before all nodes have
+    reported it, and again afterwards. Other alerts are unchanged.
     """
     if alert.kind != IO_FAILED or alert.unsent_since is None:
         return alert

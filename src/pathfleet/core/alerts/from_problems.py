@@ -94,7 +94,7 @@ def of_problems(
 
 
 def _from_cause(problem: Problem, cause: CauseEntry, flapping_delay: int, examined: Examined) -> Condition:
-    """Return the one condition of a problem that has a cause in the SAN, with all LUNs of that cause."""
+    """Return the condition for a problem that blames a part of the SAN: one alert for all LUNs of that cause."""
     is_flapping = bool(cause.losses)
     delay = flapping_delay if is_flapping else _delay_of_cause(examined, problem)
     return Condition(
@@ -110,7 +110,7 @@ def _from_cause(problem: Problem, cause: CauseEntry, flapping_delay: int, examin
         evidence=cause.evidence,
         beside_harm=cause.doubts if _only_lacks_paths(cause) else None,
         down=cause.down or "",
-        is_slow=bool(cause.slowness and not cause.slowness.counters),
+        is_slow=bool(cause.slowness and not cause.slowness.counters),  # growing error counters are no latency
         is_background=cause.background,
     )
 
@@ -151,17 +151,24 @@ def _from_share(share: Problem, whole: Problem, more: ForAlerts, examined: Exami
 
 
 def _only_lacks_paths(cause: CauseEntry) -> bool:
-    """Return whether the harm of a cause is all its evidence. Others also have measurements or a reason."""
+    """Return whether missing paths are the only evidence of a cause, so that its details would repeat its harm."""
     return bool(cause.cells) and cause.state != "unsteady" and cause.kind not in (*OF_UNKNOWN, LOGIN)
 
 
 def _as_if_lasting(problem: Problem, more: ForAlerts | None) -> Problem:
-    """Return a problem with the severity that it will have if it outlasts the routine work that explains it."""
+    """Return a problem with the severity that it has without the reboot or LUN removal that explains it.
+
+    `status` plays such a problem down. Its alert must still see it, or the routine work would end an open alert.
+    """
     return replace(more.postponed, short_id=problem.short_id) if more and more.postponed else problem
 
 
 def _postponed_if_routine(condition: Condition, examined: Examined) -> Condition:
-    """Return a condition that routine work explains as unsettled. It begins no alert, but an open one stays open."""
+    """Return a condition, marked as unsettled if a reboot or the removal of a LUN explains it.
+
+    It then begins no alert, but an open one stays open.
+    """
+    # routine work explains the whole problem, whose severity can differ from that of this one LUN
     if routine.is_explained(replace(condition.problem, severity=condition.sources[0].severity), examined):
         return replace(condition, settled=False, impact=None, is_postponed=True)
     return condition
@@ -185,8 +192,11 @@ def _flapping_delay(causes: Iterable[CauseEntry]) -> int:
 
 
 def _with_unsafe_work(condition: Condition, examined: Examined) -> Condition:
-    """Return an outage whose remedy first says to stop unsafe maintenance, which has no alert of its own."""
-    unsafe = dict(examined.planned.unsafe)
+    """Return a condition whose remedy first says to stop maintenance, if it is an outage during unsafe work.
+
+    That maintenance has no alert of its own, so only this message can warn the admin.
+    """
+    unsafe = dict(examined.planned.unsafe)  # a warning by the id of each maintenance window that is not safe now
     if not unsafe or not is_harming(condition.nodes, [condition]):
         return condition
     subjects = listed(window.subject for window in examined.planned.windows if window.id in unsafe)

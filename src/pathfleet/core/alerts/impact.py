@@ -98,6 +98,7 @@ def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column])
         return _of_failed_io(examined)
     places: set[str] = set()
     lost: dict[str, frozenset[str]] = {}
+    # a place is a node or a LUN with its effect, such as "stalled pve1", so that another effect is news
     for effect, victims in ((_effect_on_cut_off(harmed, examined), harmed.cut_off), ("stalled", harmed.stalled)):
         places.update(f"{effect} {name}" for name in set(victims.luns).union(*victims.luns.values()))
         for node, luns in victims.luns.items():
@@ -133,6 +134,7 @@ def _effect_on_cut_off(harmed: Harmed, examined: Examined) -> str:
 
 
 def _guests_by_node(silent: Victims) -> dict[str, tuple[str, ...]]:
+    """Return each silent node with the names of its last known guests, even if it had none."""
     by_node: dict[str, tuple[str, ...]] = dict.fromkeys(silent.luns, ())
     for guest in guests_among(silent.last_known):
         by_node[guest.node] += (guest.name,)

@@ -37,6 +37,7 @@ def interruption_of(condition: Condition, row: Alert, now: Now) -> Interruption 
     if impact is None or not _interrupts(condition, impact):
         return row.interruption
     start = min(now.time, impact.onset or condition.since or row.since)
+    # an outage that shows just after the watch of its nodes began can be older, so its end says "at least"
     is_start_unseen = start - CATCH_UP_SECONDS < _watched_since(impact.nodes_without_io, now)
     current = replace(_at_present(condition, impact, start, now), is_start_unseen=is_start_unseen)
     return _updated(row.interruption or current, current)
@@ -72,10 +73,10 @@ def _at_present(condition: Condition, impact: Impact, start: int, now: Now) -> I
 
 
 def _updated(earlier: Interruption, current: Interruption) -> Interruption:
-    """Return an interruption extended by its `current` state, so that it has all that was affected at any time.
+    """Return a stored interruption extended by its `current` state, so that its end has all that was affected.
 
-    Of the two, one in which the queue is unknown does not count for whether I/O was queued. A queue that is seen late
-    has held I/O from the start, because only a path that returns turns it on again.
+    If only one of the two knows whether I/O is queued, that one decides. A queue that is seen late has held I/O from
+    the start, because only a path that returns turns it on again.
     """
     whole = replace(joined([earlier, current]), is_intermittent=earlier.is_intermittent)
     if earlier.is_queue_unknown:
@@ -116,9 +117,9 @@ def joined(parts: Collection[Interruption]) -> Interruption:
 
 
 def _has_pause(parts: Collection[Interruption]) -> bool:
-    """Return whether I/O has run at some time between the first start and the last end of some interruptions.
+    """Return whether I/O has run between some interruptions, so that their end must say "on and off".
 
-    Only a part that is not intermittent itself proves that no I/O ran during its time.
+    The unbroken ones must cover the whole time without a gap. An intermittent one covers no time for certain.
     """
     unbroken = sorted((part for part in parts if not part.is_intermittent), key=lambda part: part.start)
     covered_until: float = min(part.start for part in parts)
@@ -128,6 +129,7 @@ def _has_pause(parts: Collection[Interruption]) -> bool:
         covered_until = max(covered_until, part.end or math.inf)
     if covered_until == math.inf:  # an unbroken part still goes on
         return False
+    # an intermittent part may go on after the last unbroken one
     return any((part.end or math.inf) >= covered_until + _APART_SECONDS for part in parts)
 
 
@@ -167,7 +169,10 @@ def _with_current_interruption(row: Alert, now: Now) -> Alert:
 
 
 def _ended(interruption: Interruption, over_since: int, now: Now) -> Interruption:
-    """Return an interruption with its end, and with whether the queue has lasted until then."""
+    """Return an interruption with its end time, and with what its end message may claim about that time and I/O.
+
+    `over_since` is when its row stopped being an error. It counts as queued only if the queue has lasted until then.
+    """
     end = interruption.end or over_since
     if interruption.end is None:  # it ends now; a node that was not watched may have recovered earlier
         is_end_unseen = _watched_since(interruption.nodes, now) > max(interruption.start, end - CATCH_UP_SECONDS)
@@ -206,5 +211,6 @@ def _continued(condition: Condition, row: Alert, ended: Iterable[Interruption]) 
         is_without_pause = (condition.appeared or row.since) <= (earlier.end or 0) + _APART_SECONDS
         if is_without_pause and impact.nodes.intersection(earlier.nodes) and impact.luns.intersection(earlier.luns):
             nodes = tuple(sorted(impact.nodes))
+            # keep its start and what is known of its queue; the page adds the guests and LUNs of the new outage
             return replace(earlier, nodes=nodes, guests=(), luns=(), other_luns=(), end=None, silent={})
     return None

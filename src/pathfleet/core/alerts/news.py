@@ -33,6 +33,7 @@ def with_better_causes(rows: Rows, paged: deadline.Paged, now: Now) -> tuple[Row
     Return the rows, and the updates that name the new causes. Routes that get only errors get no update.
     A better cause that has further users pages again instead.
     """
+    # the recent pages whose cause is no longer found
     outdated = outdated_errors(rows, {condition.id: condition for condition in now.conditions}, now.time)
     if not outdated:
         return rows, []
@@ -110,9 +111,9 @@ def announced(rows: Rows, before_ends: Rows, now: Now) -> tuple[Rows, list[Messa
 
 
 def _after_message(row: Alert, message_id: str, routes: tuple[str, ...]) -> Alert:
-    """Return a row after a message has announced it to some routes, as an open alert that stands alone.
+    """Return a row after a message has announced it to some routes, so that it is not due again.
 
-    It keeps the id of its first message, so that later ones join the same mail thread.
+    It is then neither muted nor part of another. It keeps the id of its first message, which is its mail thread.
     """
     is_first = row.message is None or row.is_named_only_in_update
     return replace(
@@ -159,6 +160,7 @@ def _is_news(condition: Condition, row: Alert, now: int) -> bool:
         return True
     is_worse = condition.severity == "error" and row.severity != "error"
     has_further_users = bool(row.unsent_since) or condition.is_overdue
+    # the wider alert that included it has ended, so the admin could take it for over
     has_outlasted_wider = bool(row.outlasted) and condition.severity == row.severity
     if is_worse or has_further_users or has_outlasted_wider:
         return True
@@ -176,7 +178,7 @@ def _is_announced_as_down(name: str, rows: Rows, now: Now) -> bool:
     cause = CauseId.parse(name)
     if cause.mode is not Mode.UNSTEADY:
         return False
-    failure = now.superseded_by(cause.subject)
+    failure = now.superseded_by(cause.subject)  # `subject` is the id that the same part has while it is down
     return failure != name and failure in rows and rows[failure].is_announced
 
 
@@ -194,8 +196,9 @@ def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
     item = _next_item(row, condition, rows, now)
     other_lun = condition.other_lun or row.other_lun  # the end names it, although it may no longer be known
     is_repeated = row.is_announced and condition.is_overdue
+    # a receiver can drop a message whose id it knows, and `revised_at` is a part of that id
     needs_new_message_id = is_repeated or _has_spread(condition, row)
-    # a better cause can then take it over for longer
+    # a page without a certain cause is `provisional`, which gives a better cause more time to take it over
     lacks_cause = condition.is_provisional or (condition.is_overdue and not condition.cause)
     return replace(
         titled(row, condition),
@@ -255,7 +258,7 @@ def _may_change(alert: Alert, now: int) -> bool:
     """Return whether an outage is recent enough for another cause to count as a better diagnosis of it."""
     if not alert.impact or alert.severity != "error" or alert.muted:
         return False
-    if alert.provisional:
+    if alert.provisional:  # the time of a page that was sent before its cause had settled
         return now - alert.provisional <= _DIAGNOSED_SECONDS
     return now - alert.since <= _YOUNG_SECONDS
 

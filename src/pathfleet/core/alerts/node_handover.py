@@ -123,7 +123,11 @@ def _can_continue(condition: Condition, name: str, own: Alert) -> bool:
 
 
 def _lacks_latest_failure(successor: Condition, own: Alert, alert: Alert | None) -> bool:
-    """Return whether failed I/O only looks acknowledged, because the report with the node's failure is not in yet."""
+    """Return whether the cluster's acknowledged alert lacks the failed I/O for which a node has just paged.
+
+    The report with that failure has not arrived yet. Until it does, the muted `successor` must not take over the
+    node's alert, or the new failure would count as acknowledged.
+    """
     if successor.kind != IO_FAILED or not successor.muted or alert is None or not alert.muted:
         return False
     acknowledged = set(alert.marks)

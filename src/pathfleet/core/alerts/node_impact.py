@@ -59,7 +59,10 @@ def users_of(condition: Condition) -> frozenset[str]:
 
 
 def waiting_seconds(condition: Condition) -> int:
-    """Return how long a condition must last. Users without a path and failed I/O do not wait for a diagnosis."""
+    """Return how long a condition must last before a node sends it itself.
+
+    An outage with users does not wait, unless it is a stall, which can be a harmless takeover by another controller.
+    """
     if mode_of(condition.id) is Mode.STALLED:
         return condition.delay
     return 0 if users_of(condition) else condition.delay
@@ -150,6 +153,7 @@ def is_silenced(condition: Condition, node: str, mutes: Iterable[Mute]) -> bool:
         return condition.muted
     muted_luns = set[str]()
     for mute in mutes:
+        # only the mute of an outage counts, not one that was set while the cause was a warning
         accepts_outage = mute.accepted == "error" and mute.code in _CAUSES_OF_OUTAGES
         if accepts_outage and mute.covers_outage({node: frozenset(condition.luns)}):
             muted_luns.update(*(cells.luns for cells in mute.affected if node in cells.nodes))

@@ -44,7 +44,10 @@ def due(record: Record, now: int) -> dict[str, Message]:
 
 
 def _for_retry(message: Message, refusal: Refusal, waiting: Sequence[Message], record: Record) -> Message:
-    """Return a refused message in the form for its next try. `waiting` has all messages of its route."""
+    """Return a refused message adapted for its next try. `waiting` has all messages of its route.
+
+    It gets a note if its outage is over, a brief text if its length may be the obstacle, and the receivers to skip.
+    """
     if _is_outage_over(message, record):
         message = _marked_as_late(message, waiting[waiting.index(message) + 1 :], record)
     # the route has accepted another message, and has refused this one several times since
@@ -70,7 +73,7 @@ def _is_outage_over(message: Message, record: Record) -> bool:
 
 
 def _marked_as_late(message: Message, later: Sequence[Message], record: Record) -> Message:
-    """Return a page with a note that its outage is over, because it could not be delivered in time.
+    """Return an undelivered page with a note that its outage is over, so that it does not alarm the admin.
 
     It keeps its alerts, because no one may have been paged. It is called outdated only if their ends are among the
     `later` messages, because an outage that returns before its end is due gets no other page.
@@ -78,7 +81,7 @@ def _marked_as_late(message: Message, later: Sequence[Message], record: Record) 
     keys = {item.key for item in message.alerts if item.severity == "error"}
     later_items = ((other.event, item) for other in later for item in other.alerts)
     ended = {item.key for event, item in later_items if event == "end" or item.severity != "error"}
-    # a route for people gets no downgrade if the end of another cause has that news
+    # an error that is now a warning has ended too, even if this route has no message about its downgrade
     ended |= {item.key for row in record.alerts.values() if row.severity != "error" for item in row.items}
     not_ended_yet = {item.key for row in record.alerts.values() if row.severity == "error" for item in row.items}
     if keys <= ended and keys.isdisjoint(not_ended_yet):  # all its errors have ended
@@ -193,7 +196,7 @@ def _refusal_so_far(state: RouteState, tried: Message | None, now: int) -> Refus
     """Return the earlier refusals of a message by a route, from which its next pause is counted."""
     if tried and tried.id in state.refused:
         return state.refused[tried.id]
-    if state.failing and not state.refused:  # a route that was failing has been failing for this message too
+    if state.failing and not state.refused:  # it fails for no waiting message, as after a test; continue that count
         return Refusal(since=state.failing, last=now, tries=state.tries)
     return Refusal(since=now, last=now)
 
@@ -264,7 +267,7 @@ def _partly_superseded(message: Message, left: tuple[Item, ...]) -> Message:
     title = f"{state}: {subject}"
     replaced = "; ".join(item.title for item in message.alerts if item not in left)
     outline = message.outline
-    if outline:  # the first paragraph now also names other alerts
+    if outline:  # paragraph 0 gets the note about other alerts, so it no longer belongs to one
         outline = replace(outline, places={key: place for key, place in outline.places.items() if place})
     return replace(
         message,

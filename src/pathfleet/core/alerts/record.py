@@ -226,6 +226,7 @@ def failing_routes(record: Record) -> tuple[tuple[str, str], ...]:
         if state.lost:
             reasons.append(f"it lost {state.lost} {'messages' if state.lost > 1 else 'message'}")
         refuses_for_long = any(refusal.last - refusal.since >= _FAILING_SECONDS for refusal in state.refused.values())
+        # without a waiting message that it has refused, only its count of tries shows a lasting failure
         if refuses_for_long or (not state.refused and state.tries >= FAILING_TRIES):
             reasons.append(f"its last refusal: {state.error}")
         if reasons:
@@ -275,7 +276,10 @@ def _without_long_lists(record: Record) -> Record:
 
 
 def _without_repetitions(record: Record) -> Record:
-    """Return a smaller record, without the fields that only repeat their alert, so that 1,000 silent nodes fit."""
+    """Return a smaller record, so that the alerts about 1,000 silent nodes fit into the store.
+
+    It drops a single item, which `item_of` can make again from its alert, and `down`, which the title has too.
+    """
     repeating = (name for name, alert in record.alerts.items() if len(alert.items) == 1)
     alerts = record.alerts | {name: replace(record.alerts[name], items=()) for name in repeating}
     alerts |= {name: replace(alert, down="") for name, alert in alerts.items() if alert.is_announced}

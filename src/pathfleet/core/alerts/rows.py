@@ -48,7 +48,10 @@ def visible(rows: Mapping[str, Alert], conditions: tuple[Condition, ...]) -> Row
 
 
 def observed(rows: Mapping[str, Alert], now: Now) -> Rows:
-    """Return each row in its next state, with a new one for each further problem that has settled."""
+    """Return the rows after comparing them with the current problems, from which the due messages follow.
+
+    Each row moves to its next state, and each new problem that has settled gets a row. No message is made yet.
+    """
     after: dict[str, Alert | None] = {}
     for condition in now.conditions:
         row = rows.get(condition.id)
@@ -83,14 +86,17 @@ def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert |
 
 
 def _is_of_replaced_part(row: Alert, condition: Condition) -> bool:
-    """Return whether a hidden row is older than all losses of its flapping part, as after a replacement."""
+    """Return whether a hidden row is about a flapping part that was since replaced, so that it must start over.
+
+    That shows because all losses that count against the part are later than the row.
+    """
     return state_of(row) is State.HIDDEN and entered(row) < condition.first_loss
 
 
 def _while_muted(row: Alert, condition: Condition, now: Now) -> Alert | None:
     """Return the row of a muted problem, None if it was never announced."""
     row = failed_io_timing.acknowledged(row, now.time)
-    # an acknowledged warning that was an outage for a while must end for the pager
+    # a muted warning that has paged as an error in between must still be downgraded, or it stays open on the pager
     was_outage = row.is_announced and row.kind != IO_FAILED and _is_milder(row, condition, now)
     return moved(row, Sighting.MILDER if was_outage else Sighting.MUTED, now.time)
 
@@ -118,7 +124,7 @@ def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) ->
     wider = rows.get(row.part_of or "")
     if wider is None or state_of(wider) in CLOSING:  # no open alert includes it
         return moved(row, sighting, now.time)
-    # nodes that have just returned have seen little, so an end before the wider one needs a full minute of evidence
+    # The wider alert is still open. To end before it, this problem must be seen gone for a whole minute without doubt.
     if sighting is Sighting.UNKNOWN and state_of(row) is State.ENDING:
         return in_state(replace(row, is_narrowed=False), State.OPEN, now.time)
     # the flapping is now blamed on a part that fewer nodes use, so this end is no repair
@@ -173,9 +179,9 @@ def _is_given_up(row: Alert, now: Now) -> bool:
 
 
 def _has_lost_its_harm(name: str, row: Alert, now: Now) -> bool:
-    """Return whether the cause of an error no longer leaves its LUNs without a path, although it is not repaired.
+    """Return whether an error may end although its cause is not repaired, because its LUNs have paths again.
 
-    It is then part of a warning or of maintenance, and the error can end.
+    Its cause is then a part of a warning or of maintenance. This holds only for causes in the SAN, not for findings.
     """
     is_finding = name.partition(":")[0] in BY_CODE
     if row.severity != "error" or is_finding:
@@ -216,13 +222,16 @@ def _has_same_harm(item: Item, condition: Condition) -> bool:
 def _may_have_lost_on(node: str, item: Item, condition: Condition) -> bool:
     """Return whether a problem may leave a LUN of an alert without I/O on a node."""
     impact = condition.impact
-    if impact is None or node in impact.without_map:
+    if impact is None or node in impact.without_map:  # `lost` cannot show the LUNs of this node, so any may count
         return _may_have_any(item, condition.luns)
     return node in impact.lost and _may_have_any(item, impact.lost[node])
 
 
 def superseding_ids(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
-    """Return for each announced row whose problem is hidden the id of the current problem that includes it."""
+    """Return for each announced row whose problem is hidden the id of the current problem that includes it.
+
+    Such a row becomes a part of that wider alert, and the message of the wider one names it.
+    """
     present = {condition.id for condition in now.conditions}
     by_row = {}
     for name, row in rows.items():

@@ -46,7 +46,10 @@ def report_lag(columns: Mapping[str, Column], offsets: Mapping[str, int]) -> int
 
 
 def later_senders(own_version: str, senders: Collection[Column], offsets: Mapping[str, int], now: float) -> set[str]:
-    """Return the senders that run a later release, and are able to decide. `offsets`: those of the nodes' clocks."""
+    """Return the senders with a later release, to which this node leaves the alerts during an upgrade.
+
+    Only those count that can send: their agent runs, and their clock agrees with the others by the `offsets`.
+    """
     own_release = _release(own_version)
     later = set()
     for column in senders:
@@ -59,7 +62,10 @@ def later_senders(own_version: str, senders: Collection[Column], offsets: Mappin
 
 
 def has_yielding_sender(senders: Collection[Column]) -> bool:
-    """Return whether the senders run several releases. One with an earlier release steps in for no other."""
+    """Return whether the senders run several releases, so that those with the earlier one do not send.
+
+    A sender that hangs may then have no other node to step in for it.
+    """
     infos = (column.published.info for column in senders)
     known = {_release(info.versions.pathfleet or "") for info in infos if info}
     return len(known - {()}) > 1

@@ -105,7 +105,10 @@ def item_of(name: str, alert: Alert, now: Now) -> Item:
 
 
 def unknown_for(kind: str, now: Now) -> frozenset[str]:
-    """Return the nodes on which the end of such a problem cannot be seen."""
+    """Return the nodes on which the end of a problem of this kind cannot be seen.
+
+    An alert about a silent node can end once its agent reports again, even if multipathd still does not work there.
+    """
     return now.unknown - now.without_daemon if kind in _OF_SILENCE else now.unknown
 
 
@@ -163,6 +166,7 @@ def _is_remainder(condition: Condition, item: Item) -> bool:
     are_both_about_lost_luns = all(cause.wwid and cause.mode is Mode.DOWN for cause in (former, current))
     if condition.id == item.id or not are_both_about_lost_luns:
         return False
+    # the rest blames the same part, no part, or a whole node
     has_same_paths = current.part_id in ("", former.part_id) or PartId.parse(current.part_id).is_node
     may_share_luns = len(item.luns) >= LUNS_KEPT or overlap(item.luns, condition.luns)
     return has_same_paths and may_share_luns and overlap(item.nodes, condition.nodes)
@@ -176,11 +180,12 @@ def ending_of(alert: Alert, now: Now) -> Ending:
         return Ending.UPGRADED
     if _may_end_by_removal(alert, now):
         return Ending.REMOVED if all(map(now.is_removed, alert.nodes)) else Ending.UNSURE
-    if alert.kind == "last-report-failed" and _has_unusable_luns(alert.nodes, now):
+    if alert.kind == "last-report-failed" and _has_unusable_luns(alert.nodes, now):  # it reports, with an outage
         return Ending.STILL_FAILED
+    # a guest that was stopped is no longer paused, but that is no repair
     if alert.kind in STUCK_CODES and set(now.run_states(alert.guests).values()) != {"runs"}:
         return Ending.NOT_RUNNING
-    # error counters need no I/O, but latency does
+    # a part without I/O cannot be measured, so it only seems to be fast again
     if alert.is_slow and any(now.is_unmeasured(item.id) for item in alert.items[:1]):
         return Ending.UNMEASURED
     return _ending_by_expectations(alert, now)
@@ -199,7 +204,8 @@ def _ending_by_expectations(alert: Alert, now: Now) -> Ending:
         return _ending_of_flapping(alert, now)
     if mode is Mode.STALLED:
         return Ending.REPAIRED
-    if alert.kind == NVME_GONE and given_up_by_lun:  # a reboot or a maintenance window also ends it
+    # a reboot or maintenance also ends the alert about a lost NVMe controller, so check that all connections work
+    if alert.kind == NVME_GONE and given_up_by_lun:  # an empty list means that their numbers are unknown
         is_connected = all(working == total for _, working, total in now.expected(alert.items[0]))
         return Ending.REPAIRED if is_connected else Ending.UNSURE
     if remainders(alert, now):
@@ -207,5 +213,5 @@ def _ending_by_expectations(alert: Alert, now: Now) -> Ending:
     rule = BY_CODE.get(_CODES.get(alert.kind, alert.kind))
     is_all_still_expected = bool(given_up_by_lun) and not any(given_up_by_lun)
     if rule and rule.may_leave and not is_all_still_expected:
-        return Ending.UNSURE  # such a problem can also end without a repair
+        return Ending.UNSURE  # it also ends if an admin accepts the loss, retires the LUN or removes the node
     return Ending.REPAIRED

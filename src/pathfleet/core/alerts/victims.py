@@ -26,7 +26,10 @@ from pathfleet.core.use.texts import idle_sentence
 
 
 def with_victims(condition: Condition, examined: Examined, earlier: Mapping[str, Column]) -> Condition:
-    """Return a condition with the sentence about its guests. An error also gets its `impact` and its `victims`."""
+    """Return a condition with the sentence that names its guests, so that the admin sees who is affected.
+
+    An error also gets its `impact`, which decides when it pages, and its `victims`, whose states its end reports.
+    """
     harmed = Harmed(condition.problem, examined)
     if condition.problem.silent:  # its node does not report, so the current guests are unknown
         last = last_reported(examined.columns.get(condition.nodes[0]))
@@ -35,10 +38,11 @@ def with_victims(condition: Condition, examined: Examined, earlier: Mapping[str,
     if condition.severity != "error":
         if condition.kind == IO_FAILED:
             return replace(condition, guests=_probable_guests(harmed))
+        # the only other warning that names guests is about a withdrawn NVMe namespace that may hold their disks
         return replace(condition, guests=why_not_forgotten(condition.problem, examined))
 
     impact = impact_of(harmed, examined, earlier)
-    settled = condition.settled and not may_turn_out_unused(harmed, examined)  # the deadline still holds
+    settled = condition.settled and not may_turn_out_unused(harmed, examined)  # it still pages when overdue
     victims = tuple((user.node, user.name) for user in _guests_without_io(condition, harmed, examined, earlier))
     condition = replace(condition, impact=impact, settled=settled, victims=victims)
     if condition.kind in STUCK_CODES:  # each guest has a mark, so that a further one is sent too
@@ -62,7 +66,7 @@ def _with_guests_on_luns(
     probable = "" if is_last_report else _probable_guests(harmed)
     if condition.impact and not probable:  # a message omits the sentence if its summary has all these names
         condition = replace(condition, guest_names=tuple(in_order(condition.impact.guests)))
-    pathless = harmed.cut_off if condition.cause else harmed.everyone
+    pathless = harmed.cut_off if condition.cause else harmed.everyone  # a cause can include LUNs that still have paths
     if is_of_paths(condition) and (running := _guest_labels(by_kind_and_node(pathless.running))):
         sentence = _sentence("Guests without a path", running)
         # each guest has a mark, so that a further one is sent too

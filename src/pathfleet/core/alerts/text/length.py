@@ -53,13 +53,20 @@ def _forms(text: str, outline: Outline) -> Iterator[str]:
 
 
 def _with_checks(parts: list[str], outline: Outline) -> list[str]:
-    """Return the parts of a text with the users of failed I/O after the first, unless one of the parts has them."""
+    """Return the parts of a shortened text, with the sentences that name the users of failed I/O put back.
+
+    The admin must check these users, so shortening must not drop them. They go after the first part.
+    """
     missing = (check for check in dict.fromkeys(outline.checks) if not any(check in part for part in parts))
     return [*parts[:1], *(f"I/O failed. {check}" for check in missing), *parts[1:]]
 
 
 def _forms_of_lines(lines: list[str], link: list[str], full_width: int) -> Iterator[str]:
-    """Yield ever shorter forms of some lines: all of them cut, fewer of them, and at last the link or the harm."""
+    """Yield ever shorter texts from the main lines of a message, until one fits the limit of its receiver.
+
+    First all lines are cut, then the last ones are dropped. At the end only the link is left, or the start of the
+    harm.
+    """
     for width in (full_width, *_WIDTHS):
         yield "\n".join((*(cut(line, width) for line in lines), _SHORTENED, *link))
     # the lines of causes are indented, and both kinds have the worst first

@@ -102,7 +102,7 @@ def _details(condition: Condition, summary: Sequence[str], *, has_harm: bool) ->
     """
     if not has_harm:
         evidence = condition.effect
-    elif condition.beside_harm is not None:
+    elif condition.beside_harm is not None:  # its evidence would mostly repeat the harm, and this is the rest
         evidence = condition.beside_harm
     else:
         evidence = condition.evidence or condition.effect

@@ -54,11 +54,11 @@ def _subject(condition: Condition, harm: Headline | None, other_part: str) -> st
 def _alternative(cause: CauseEntry, parts: Mapping[str, Part], names: Mapping[str, str]) -> str:
     """Return the name of a controller that may have failed instead of a target port, or else an empty text.
 
-    That is possible if another failure hides its other ports.
+    If another failure hides the controller's other ports, both look the same, so the subject must name both.
     """
     if cause.kind != "array-port" or cause.id not in parts:
         return ""
     possible = (parts[other.id] for other in cause.also_possible if other.kind == "controller" and other.id in parts)
-    # such a controller serves other connections than this port alone
+    # `through` has the connections of a part; a controller with only those of this port is no other explanation
     wider = (part for part in possible if part.through != parts[cause.id].through)
     return next((f"controller {names.get(part.id, part.name)}" for part in wider), "")

@@ -215,7 +215,7 @@ def _place_in_end(alert: Alert) -> tuple[bool, bool]:
 def _common_ending(alerts: Sequence[Alert], now: Now) -> Ending:
     """Return the one ending that the subject of several alerts can claim."""
     endings = {ending_of(alert, now) for alert in alerts}
-    if endings == {Ending.GIVEN_UP, Ending.REMOVED}:
+    if endings == {Ending.GIVEN_UP, Ending.REMOVED}:  # both subjects say "No longer expected"
         return Ending.GIVEN_UP
     return endings.pop() if len(endings) == 1 else Ending.UNSURE
 
@@ -238,10 +238,11 @@ def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iter
         yield from (f"narrowed {row.absent_since}" for row in rows if row.is_narrowed)
     was_announced_before = any(row.message for row in rows)
     if event == "begin" and was_announced_before:
-        yield "worse"
+        yield "worse"  # the words are arbitrary, but all nodes must use the same
 
 
 def _reasons_to_announce_again(rows: Collection[Alert]) -> Iterator[str]:
+    """Yield a text for each event that makes an alert due again, so that its next message gets a new id."""
     yield from (f"unmuted {row.muted}" for row in rows if row.muted)
     yield from (f"spread {row.revised_at}" for row in rows if row.revised_at)
     yield from (f"marked {row.marks_sent_at}" for row in rows if row.marks_sent_at)
@@ -300,8 +301,11 @@ def _clean(line: str) -> str:
     return "".join(char if char.isprintable() else "\N{REPLACEMENT CHARACTER}" for char in line)
 
 
-def _mixed_up(alert: Alert) -> str:
-    """Return the words for the two LUNs that an array has mixed up, by name if both are known."""
+def _luns_to_check(alert: Alert) -> str:
+    """Return the rest of the sentence "Check the data on …", for the end of an alert about a path of another LUN.
+
+    A path of one LUN has led to another, so writes may have damaged both. They are named if both are known.
+    """
     luns = [wwid for item in alert.items[:1] for wwid in item.luns]
     if luns and alert.other_lun:
         return f"LUN {listed(luns)} and on LUN {alert.other_lun}"
@@ -322,7 +326,7 @@ def _end_paragraph(alert: Alert, now: Now) -> str:
     if alert.kind == "last-report-failed":
         text += ".\nI/O may have failed while the state was unknown. Check the guests and mounts on these LUNs"
     if alert.kind == _PATH_OF_ANOTHER_LUN:
-        text += f".\nWrites may have reached the wrong volume. Check the data on {_mixed_up(alert)}"
+        text += f".\nWrites may have reached the wrong volume. Check the data on {_luns_to_check(alert)}"
     text += f".\n{'Resolved' if ending is Ending.REPAIRED else 'Closed'} at {moment(entered(alert), now.zone)}"
     is_unseen = alert.interruption and (alert.interruption.is_start_unseen or alert.interruption.is_end_unseen)
     # a narrowed one lost its start when it was replaced
