@@ -47,7 +47,7 @@ def _matches(examined: Examined, code: str, by_hand: str, afterward: str = "", f
 
 
 def _nodes_by_prediction(examined: Examined, code: str) -> dict[_Prediction, list[str]]:
-    """Group the nodes that have faults of this code."""
+    """Group the nodes by their faults of this code and the effects of those, so that equal nodes are one problem."""
     nodes = defaultdict[_Prediction, list[str]](list)
     for node, boot in examined.next_boots.items():
         if faults := tuple(fault for fault in boot.faults if fault.code == code):
@@ -57,13 +57,14 @@ def _nodes_by_prediction(examined: Examined, code: str) -> dict[_Prediction, lis
 
 
 def _changes(faults: Sequence[Fault], by_hand: str, distribution: str) -> list[str]:
-    """Return the clauses that repair faults: their commands, then each manual change once."""
+    """Return the clauses of a remedy that follow "On NODE,": the commands of the faults, then each manual change."""
     commands = dict.fromkeys(f"`{fault.command}`" for fault in faults if fault.command)
     changes = [f"run {' and '.join(commands)}."] if commands else []
+    # `is_of_iscsid_conf`: the node record is right, and only iscsid.conf lacks its setting
     manual = (fault for fault in faults if not (fault.command or fault.is_of_iscsid_conf))
     nompath = f"{remove_nompath(distribution)}."
     changes += dict.fromkeys(nompath if fault.kind == "nompath" else by_hand for fault in manual)
-    if any(fault.can_be_reset for fault in faults):
+    if any(fault.can_be_reset for fault in faults):  # a discovery of Proxmox VE can undo the command
         changes.append(f"{outlook.ALSO_IN_ISCSID_CONF}.")
     if any(fault.is_of_iscsid_conf for fault in faults):
         changes.append(f"copy the missing settings from the node records to {outlook.ISCSID_CONF}.")
@@ -93,7 +94,8 @@ def _lun_effects(examined: Examined, outcomes: Sequence[Outcome]) -> Iterator[st
 
 
 def _state_after_boot(outcome: Outcome) -> str:
-    most_paths = outcome.back + outcome.unknown
+    """Return what a LUN has after the next boot, such as "no map" or "1 of 2 paths"."""
+    most_paths = outcome.back + outcome.unknown  # the paths that return, and those that may
     if not most_paths:
         return "no path"
     if outcome.map is False:
@@ -111,8 +113,8 @@ def _unmounted(boot: NextBoot, faults: Sequence[Fault]) -> Iterator[str]:
 
 
 def _fstab_effects(boot: NextBoot, faults: Sequence[Fault]) -> Iterator[str]:
-    """Yield what faults of one code do to the mounts of fstab."""
-    if faults[0].code in _OF_FSTAB:
+    """Yield clauses for the evidence about what faults of one code do to the mounts of fstab at the next boot."""
+    if faults[0].code in _OF_FSTAB:  # such a fault names a mount point, and `stops` has those that end the boot
         if any(fault.name in boot.stops for fault in faults):
             yield "the node stops in emergency mode"
     elif any(fault.is_of_multipathd for fault in faults):

@@ -68,6 +68,7 @@ def capture_unread(examined: Examined) -> Iterator[Match]:
         if not capture.trouble:
             continue
         match = _titled((node,), capture.trouble, f"{node} is unknown", node)
+        # a capture has `doubts`, even empty ones, only if a part of it is readable
         if capture.doubts is not None:
             match = _partly_read(match, capture.doubts)
         if capture.trouble_kind in _BY_KIND:
@@ -116,6 +117,7 @@ def _why_no_luns(examined: Examined) -> Match:
     """Return the match of an audit without LUNs, with the most specific reason that another rule finds."""
     nodes = tuple(in_order(examined.captures or ()))
     match = _titled(nodes, "no capture has a map or a namespace", "No LUN was found", "cluster")
+    # the last reason that applies wins: failed logins or sessions without disks, then disks without a map
     if failed_logins := next(logins.without_any_session(examined), None):
         match = replace(failed_logins, key=match.key)
     else:
@@ -274,9 +276,10 @@ def one_scsi_host(examined: Examined) -> Iterator[Match]:
 
 
 def _lost_ports(examined: Examined, *, unlinked: bool) -> Iterator[tuple[str, LostPort]]:
-    """Yield each node with its lost target ports, either at HBA ports without a link or at those with one.
+    """Yield each node with the target ports that it has lost since its boot, by the captures of an audit.
 
-    A port or connection that the node's report still has is left out, because the causes cover it.
+    `unlinked` selects those behind HBA ports without a link, or else those behind ports with one. A port or connection
+    that the node's report still has is left out, because a cause reports it.
     """
     for node, capture in (examined.captures or {}).items():
         report = examined.fabric_report(node) if capture.lost else None

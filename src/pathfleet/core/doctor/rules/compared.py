@@ -93,8 +93,9 @@ def _shared_part(weaknesses: Sequence[Weakness]) -> str | None:
 )
 def luns_below_peers(examined: Examined) -> Iterator[Match]:
     fewer = (weakness for weakness in examined.weaknesses if not weakness.part)
+    # if multipath.cfg sets the number of paths, that counts instead of the peers
     with_declared_paths = {wwid for wwid, expected in examined.expectations.items() if expected.paths}
-    for node, luns, weaknesses in _by_node(fewer, examined, but=with_declared_paths):
+    for node, luns, weaknesses in _by_node(fewer, examined, except_luns=with_declared_paths):
         title = f"{node} has fewer paths to {count(len(luns), 'LUN')} than other nodes"
         match = _weakness_match(node, luns, weaknesses, examined).with_wording(title=title)
         yield replace(match, is_advice=all(weakness.is_usual for weakness in weaknesses))
@@ -110,7 +111,10 @@ def _weakness_match(node: str, luns: tuple[str, ...], weaknesses: Collection[Wea
 
 
 def _with_likely_reason(match: Match, examined: Examined) -> Match:
-    """Name a broken part that took the paths of other LUNs. A LUN that came later never had these paths."""
+    """Add to a node's weakness a broken component that took paths of its other LUNs, as the likely reason.
+
+    A LUN that the node got after the break never had paths through that component, so it only looks weak.
+    """
     node = match.subject
     for cause in examined.causes:
         if cause.state == "down" and cause.kind not in _NO_PARTS:
@@ -125,20 +129,23 @@ def _with_likely_reason(match: Match, examined: Examined) -> Match:
 
 
 def _by_node(
-    weaknesses: Iterable[Weakness], examined: Examined, but: Collection[str] = ()
+    weaknesses: Iterable[Weakness], examined: Examined, except_luns: Collection[str] = ()
 ) -> Iterator[tuple[str, tuple[str, ...], list[Weakness]]]:
     """Yield each node with its weak LUNs and their weaknesses. LUNs that have lost paths have other rules."""
     luns = defaultdict[str, set[str]](set)
     by_node = defaultdict[str, list[Weakness]](list)
     for weakness in weaknesses:
-        if intact := weakness.luns.difference(but, _with_lost_paths(weakness, examined)):
+        if intact := weakness.luns.difference(except_luns, _with_lost_paths(weakness, examined)):
             luns[weakness.node] |= intact
             by_node[weakness.node].append(weakness)
     return ((node, tuple(sorted(luns[node])), by_node[node]) for node in in_order(luns))
 
 
 def _with_lost_paths(weakness: Weakness, examined: Examined) -> Iterator[str]:
-    """Yield the LUNs that may look weak only because the connections of failed or removed paths are unknown."""
+    """Yield the LUNs of a weakness that have failed or removed paths, so that the caller leaves them out.
+
+    The connections of such paths are unknown, so these LUNs may only look weak.
+    """
     column = examined.columns.get(weakness.node)
     if column is None:
         return
@@ -146,10 +153,12 @@ def _with_lost_paths(weakness: Weakness, examined: Examined) -> Iterator[str]:
     for wwid in weakness.luns & maps.keys():
         if maps[wwid].paths_total > max(maps[wwid].paths_active, weakness.paths):
             yield wwid
-    # an audit expects the paths of the peers, and its problem about fewer paths does not name the part
+    # an audit expects as many paths as the peers have, so each weak LUN seems to have removed paths. Its problem
+    # `luns-below-expected` does not name the shared component, so keep the LUN unless `single-domain` has it.
     would_hide_part = examined.is_audit and weakness.part
     details = column.details
     for wwid in weakness.luns & details.keys():
+        # `expected` is the number of paths that the LUN should have on this node
         has_removed_paths = details[wwid].expected > weakness.paths
         if has_removed_paths and (not would_hide_part or Flag.SINGLE_DOMAIN in details[wwid].flags):
             yield wwid
@@ -179,7 +188,7 @@ def luns_only_on_peers(examined: Examined) -> Iterator[Match]:
     common = _luns_of_most_nodes(examined)
     for node, column in examined.columns.items() if common else ():
         if column.doubt or column.gap:
-            continue
+            continue  # its list of LUNs is unknown or incomplete, so it may have them
         if luns := tuple(sorted(common.difference(column.maps, column.had))):
             title = f"{node} lacks {count(len(luns), 'LUN')} that other nodes have"
             yield Match(
@@ -193,9 +202,10 @@ def luns_only_on_peers(examined: Examined) -> Iterator[Match]:
 
 
 def _luns_of_most_nodes(examined: Examined) -> set[str]:
-    """Return the shared LUNs that some nodes lack, unless a file or a plug-in decides where they belong."""
+    """Return the LUNs that most nodes have but some lack, so that these probably need them too."""
     columns = examined.columns.values()
     luns = _shared_but_not_by_all(columns)
+    # a file decides where an expected LUN belongs, and a plug-in attaches one on demand only where it is needed
     luns -= {wwid for wwid, expected in examined.expectations.items() if expected.anywhere}
     # a LUN has the same array on all its nodes, so one of them is enough
     first_holders = {wwid: next(column.node for column in columns if wwid in column.maps) for wwid in luns}
@@ -226,14 +236,16 @@ def _shared_but_not_by_all(columns: Collection[Column]) -> set[str]:
     adjust=if_not_logged_in,
 )
 def no_optimized_path(examined: Examined) -> Iterator[Match]:
-    # a LUN with failed paths has another problem; in an audit, `luns-below-expected` only compares it with peers
-    harmless_code = "luns-below-expected" if examined.is_audit else None
-    troubled = {(cell.node, cell.wwid) for cell in examined.broken if cell.code != harmless_code}
+    """Yield the LUNs whose paths on a node are all non-optimized, unless another problem reports lost paths there."""
+    # in an audit, `luns-below-expected` only means that peers have more paths, so it must not hide this problem
+    ignored_code = "luns-below-expected" if examined.is_audit else None
+    with_other_problem = {(cell.node, cell.wwid) for cell in examined.broken if cell.code != ignored_code}
     evidence = MatchEvidence(detail="all paths are non-optimized")
     for wwid, nodes_by_value in examined.answers(examination.NON_OPTIMIZED).items():
+        # this trait only lists LUNs and has an empty value, so just its nodes matter
         reporting = in_order(chain.from_iterable(nodes_by_value.values()))
         without_cause = (node for node in reporting if wwid not in examined.explained.get(node, ()))
-        if nodes := tuple(node for node in without_cause if (node, wwid) not in troubled):
+        if nodes := tuple(node for node in without_cause if (node, wwid) not in with_other_problem):
             yield Match("lun", wwid, f"{evidence.detail} on {listed(nodes)}", nodes, evidence=evidence)
 
 
@@ -275,7 +287,7 @@ def shared_names(nodes_by_name: Mapping[str, Collection[str]]) -> Iterator[Match
 def settings_differ(examined: Examined) -> Iterator[Match]:
     """Yield a match for each keyword that differs. LUNs with the same settings on the same nodes share it."""
     if examined.is_rolling:
-        return
+        return  # nodes apply a new configuration one after the other
     luns_by_settings = defaultdict[tuple[tuple[str, tuple[str, ...]], ...], list[str]](list)
     for wwid, nodes_by_settings in sorted(examined.answers(examination.SETTINGS, differing=True).items()):
         luns_by_settings[tuple(nodes_by_settings.items())].append(wwid)
@@ -324,7 +336,7 @@ class _Port(NamedTuple):
 def link_slow(examined: Examined) -> Iterator[Match]:
     speeds = {mbit for result in examined.results.values() for mbit in result.links.speeds_mbit.values()}
     if not speeds or min(speeds) * _SLOWER_TIMES > max(speeds):
-        return
+        return  # no port of the cluster is slow enough, so there is no need to group them
     evidence = defaultdict[str, dict[str, str]](dict)
     for ports in _ports_by_array(examined):
         usual_mbit = sorted(port.speed_mbit for port in ports)[len(ports) // 2]
@@ -337,7 +349,7 @@ def link_slow(examined: Examined) -> Iterator[Match]:
 
 
 def _ports_by_array(examined: Examined) -> list[set[_Port]]:
-    """Return the ports of all nodes that reach each array. Targets with one name or one address are one array."""
+    """Return for each array the ports of all nodes that reach it, which are the peers whose speeds are compared."""
     from pathfleet.core.fabric.model.grouping import DisjointSets  # noqa: PLC0415 - `status` rarely needs it
 
     arrays = DisjointSets()
@@ -349,6 +361,7 @@ def _ports_by_array(examined: Examined) -> list[set[_Port]]:
         for initiator_place, target_place, _ in report.nexuses:
             target = report.targets[target_place]
             portal = portal_of(target.name)
+            # targets with one address, or with one node name, belong to one array
             arrays.join([portal, target.node or portal])
             ports_by_portal[portal].update(_ports(node, report.initiators[initiator_place], result.links))
     ports_by_array = defaultdict[str, set[_Port]](set)

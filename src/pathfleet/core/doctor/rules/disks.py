@@ -130,21 +130,24 @@ def _remedy_for(kind: str, family: str, *, is_managed: bool = False) -> tuple[st
 
 
 def remedy_of_disk(account: Account, facts: NodeFacts) -> str | None:
-    """Return the remedy for a disk by the facts of its node alone, None if it needs none."""
+    """Return the remedy that the status of one disk shows, None if it needs none. It uses only its node's facts."""
     if account.kind not in REMEDIES:
         return None
     is_managed = any(file.name.endswith((BASELINE_FILE, *DROP_INS)) for file in facts.files)
     _, template = _remedy_for(account.kind, facts.distribution, is_managed=is_managed)
+    # no rule has run, so make a match and a cluster of one node, which fill in the names and the preconditions
     match = Match("lun", account.wwid or "", "", (facts.node,), {"DEV": account.disk, "MAP": account.map or ""})
     alone = Examined(facts.time, facts={facts.node: facts}, digest="")
     return match.scope(alone).remedy(worded([step(template)], match.placeholders))
 
 
 def _by_reason(examined: Examined, match: Match) -> Match:
-    """Return a match with the remedy for its reason. A map that the node has lost is `luns-without-map`."""
+    """Return a match about disks outside a map with the remedy for their reason, which is the key of the match."""
+    # if the nodes had the map before, `luns-without-map` is the problem and this match only repeats it
     match = replace(match, is_repeated=all((node, match.subject) in examined.lost_maps for node in match.nodes))
     if match.key not in REMEDIES:
         return match
+    # the facts show no lasting reason, but the log may show that the kernel lacks a hardware handler
     if REMEDIES[match.key] is _ADD and (event := _handler_failure(examined, match.nodes)):
         kind = kind_of(event)
         evidence = (as_evidence(match.nodes[0], event),)
@@ -169,6 +172,7 @@ def if_retiring(examined: Examined, match: Match) -> Match:
     commands = (run.work.command for run in examined.runs if run.work.retires(*cells[0]))
     command = next(commands, None)
     remedy = verbatim(f"To continue the retirement, run `{command}`.") if command else step(_FINISH_RETIRING)
+    # with this key, the LUNs of a rule are one problem, and no variant of the rule replaces this remedy
     key = match.key if match.broken else RETIRING
     return replace(match, key=key).with_wording(action="finish retiring it", steps=(remedy,))
 
@@ -205,12 +209,12 @@ def _disks_match(node: str, wwid: str, accounts: list[Account], *, is_fault: boo
 
 
 def _first_few(matches: Iterable[Match]) -> Iterator[Match]:
-    """Yield a node's first matches of each reason and severity. The first of these counts the rest."""
+    """Yield only the first matches of each reason and severity, because a node's report has little room."""
     alike = defaultdict[object, list[Match]](list)
     for match in matches:
         alike[match.key, match.severity].append(match)
     for group in alike.values():
-        if omitted := len(group[_MOST:]):
+        if omitted := len(group[_MOST:]):  # the first match counts the rest
             group[0] = replace(group[0], seen=f"{group[0].seen} (not listed: {count(omitted, 'more LUN')})")
         yield from group[:_MOST]
 
@@ -244,7 +248,7 @@ def _outside_their_maps(node: str, facts: NodeFacts, examined: Examined) -> Iter
             continue
         for accounts in _outside(disks, wwid):
             reason = accounts[0].kind
-            # without its state, a disk can be the rest of a lost path
+            # no fault is certain for a disk without a state, which a lost path can leave, or for a LUN on demand
             is_settled = all(states) and not examined.is_on_demand(node, wwid)
             is_fault = reason == "blacklist" or (is_settled and reason != "protocol")
             yield _disks_match(node, wwid, accounts, is_fault=is_fault)
@@ -279,14 +283,14 @@ def _without_any_map(node: str, facts: NodeFacts, examined: Examined) -> Iterato
         if wwid in mapped or examined.is_on_demand(node, wwid):
             continue
         is_in_wwids = wwid in (disks.choice.wwids or ())
-        is_meant = is_in_wwids and len(paths) > 1 and all(disk.state for disk in paths)
+        needs_map = is_in_wwids and len(paths) > 1 and all(disk.state for disk in paths)
         for accounts in _outside(disks, wwid):
             if wwid in fstab_lines:
                 match = _disks_match(node, wwid, accounts, is_fault=True)
                 yield replace(match, seen=f"{match.seen}; line {fstab_lines[wwid]} of /etc/fstab needs the map")
             else:
                 yield _disks_match(
-                    node, wwid, accounts, is_fault=is_meant and accounts[0].kind in ("not-taken", "size")
+                    node, wwid, accounts, is_fault=needs_map and accounts[0].kind in ("not-taken", "size")
                 )
 
 

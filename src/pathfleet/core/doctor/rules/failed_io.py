@@ -1,4 +1,10 @@
-"""The rules about I/O that failed under a user, or soon will. They are about the past, because its harm can last."""
+"""The rules about I/O that failed under a user, or soon will. They are about the past, because its harm can last.
+
+A *user* is a guest, mount, pool or volume group. A failure is *recent*, an error, for 15 minutes. Its users then stay
+*unchecked*, which is a warning, until they are restarted or an admin acknowledges it. A node keeps its failures in
+*series* of one reason and array, and an *incident* joins such series of several nodes into one problem. A *mark*
+identifies the failures of a node or a series in an acknowledgment, and changes with each further failure.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +74,7 @@ class NodeFailure(Struct, frozen=True):
     parts: tuple[FailedIo, ...] = ()
 
     def by_user(self) -> Iterator[NodeFailure]:
-        """Yield it in pieces whose times are those of their users."""
+        """Split the failure by its `parts`, so that each guest or mount is shown with the time at which it was hit."""
         rest = self.io
         for part in self.parts:
             hit = set(map(identity, part.users))
@@ -106,7 +112,10 @@ def failed_cells(examined: Examined) -> frozenset[tuple[str, str]]:
 
 
 def failures_of(incidents: Iterable[Incident], examined: Examined) -> list[NodeFailure]:
-    """Return the recent failures of some incidents, then the earlier ones. No user of a series is in two."""
+    """Return the failures of some incidents on each node: the recent ones, then earlier ones with unchecked users.
+
+    A user that a series hit both recently and earlier is only in the recent failure.
+    """
     acknowledged = acknowledged_marks(examined.mutes)
     recent = []
     earlier = []
@@ -114,6 +123,7 @@ def failures_of(incidents: Iterable[Incident], examined: Examined) -> list[NodeF
         accepted = not acknowledged.isdisjoint(series.marks)
         if series.recent:
             known = filter(None, (*series.unchecked, series.recent.last))  # `last` also has restarted users
+            # the single failures within the recent one give each user its own time
             parts = tuple(part for part in known if part.start >= series.recent.start)
             recent.append(NodeFailure(series.node, series.recent, is_recent=True, is_accepted=accepted, parts=parts))
         unchecked = _before(series.recent, series.unchecked) if series.recent else series.unchecked
@@ -139,7 +149,10 @@ def _io_by_node(failed: Iterable[NodeFailure]) -> dict[str, FailedIo]:
 
 
 def off_clock_failures(examined: Examined) -> dict[str, FailedIo]:
-    """Return by node the failures that are recent only by the node's own clock. The error lists them as earlier."""
+    """Return by node the failures that their node calls recent, although they are not by the reader's clock.
+
+    The problem lists them as earlier failures, but alerts must still treat them as news.
+    """
     recent = failures(examined)
     off_clock = {}
     for series in _open_series(examined.io_incidents):
@@ -151,17 +164,18 @@ def off_clock_failures(examined: Examined) -> dict[str, FailedIo]:
 
 
 def _before(recent: FailedIo, unchecked: Iterable[FailedIo]) -> tuple[FailedIo, ...]:
-    """Return what remains of the unchecked failures without the recent one and its users."""
+    """Return the unchecked failures from before the recent one, without its users, so that no user is listed twice."""
     named = {identity(user) for user in recent.users}
     earlier = (io for io in unchecked if not _is_counted_in(recent, io))
     return without(earlier, lambda user: identity(user) in named)
 
 
 def _is_counted_in(recent: FailedIo, unchecked: FailedIo) -> bool:
-    """Return whether an unchecked failure is a part of the recent one."""
+    """Return whether the recent failure already includes an unchecked one, which is then no earlier failure."""
     if unchecked.start < recent.start:
         return False
-    if recent.times > 1 and (recent.cut or unchecked.cut):  # names cannot show which users both have
+    # `recent` sums up several failures, and a list of users is cut, so names cannot show which users both have
+    if recent.times > 1 and (recent.cut or unchecked.cut):
         return True
     return unchecked.end >= recent.end  # a short failure can begin and end during a long one
 
@@ -178,19 +192,19 @@ def luns_with_errors(node: str, failure: FailedIo | None, mutes: Iterable[Mute],
 
 
 def marked_failures(columns: Mapping[str, Column], mutes: Collection[Mute], now: float) -> dict[str, FailedIo]:
-    """Return by node the failures that have `luns_with_errors`."""
+    """Return one failure for each node with recent, unacknowledged errors in its log. Views mark the LUNs of these."""
     return _by_node(marked_series(columns, mutes, now))
 
 
 def marked_series(columns: Mapping[str, Column], mutes: Collection[Mute], now: float) -> list[tuple[str, FailedIo]]:
-    """Return the series that have `luns_with_errors`, each with its node."""
+    """Return each series with recent, unacknowledged errors in the log, with its node. Views mark their LUNs."""
     active = [mute for mute in mutes if now < mute.until]
     published = {node: column.published.failed_io for node, column in columns.items()}
     return [(node, series) for node, io in published.items() for series in _logged_series(node, io, active, now)]
 
 
 def _logged_series(node: str, whole: FailedIo | None, mutes: Collection[Mute], now: float) -> list[FailedIo]:
-    """Return the series of a node that have recent logged errors, and are not acknowledged."""
+    """Return the series in a node's `whole` report of failed I/O that have recent, unacknowledged logged errors."""
     if whole is None or is_accepted(node, whole.serial, mutes):
         return []
     logged = (series for series in whole.all_series if series.events and series.is_shown(now))
@@ -198,7 +212,7 @@ def _logged_series(node: str, whole: FailedIo | None, mutes: Collection[Mute], n
 
 
 def at_one_time(by_node: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
-    """Return failures in groups whose times overlap, the oldest first."""
+    """Group the failures of nodes whose times overlap, the oldest first, so that one outage of many counts once."""
     groups: list[dict[str, FailedIo]] = []
     end = -1
     for node, io in sorted(by_node.items(), key=lambda pair: pair[1].start):
@@ -253,13 +267,14 @@ def _user_names(by_node: Collection[tuple[str, FailedIo]]) -> str:
 
 
 def users_in_short(failed: Iterable[NodeFailure]) -> str:
-    """Return a few users by name, and the others counted."""
+    """Return the users of failures for a title: a few by name, and the others counted."""
     users = set()
     is_cut = False
     for failure in failed:
         is_cut |= failure.io.cut > 0
         # nodes share volume groups
         users |= {("" if user.kind == GROUP else failure.node, user.kind, user.name) for user in failure.io.users}
+    # a stand-in is a phrase for users that are not known, such as "whatever uses the LUN"; the widest one is enough
     named = {(node, kind, name) for node, kind, name in users if (kind, name) not in STAND_INS}
     stand_ins = {name for _, _, name in users - named}
     if len(stand_ins) > 1:
@@ -314,6 +329,7 @@ def _incident_match(incident: Incident, examined: Examined) -> Match:
     recent = _unaccepted(failed)
     earlier = [failure for failure in failed if not (failure.is_recent or failure.is_accepted)]
     match = _without_words(incident, failed, examined)
+    # the title names the array only if that has refused requests
     array = array_in_title(incident, examined) if match.failed_io and match.failed_io.arrays else ""
     if not recent:
         shown = earlier or failed
@@ -327,7 +343,7 @@ def _incident_match(incident: Incident, examined: Examined) -> Match:
 
 
 def _without_words(incident: Incident, failed: Collection[NodeFailure], examined: Examined) -> Match:
-    """Return the match of an incident without its title and evidence. The only one has the id `io-failed:cluster`."""
+    """Return the match of an incident with its nodes, LUNs and mute. The caller adds the title and the evidence."""
     nodes = tuple(in_order({failure.node for failure in failed}))
     cells = _cells(failed)
     is_refused = any(is_answer(event) for failure in failed for event in failure.io.events)
@@ -346,7 +362,7 @@ def _without_words(incident: Incident, failed: Collection[NodeFailure], examined
         wording=Wording(meaning=_OF_LOST_PATHS),
     )
     if len(examined.io_incidents) == 1:
-        return match
+        return match  # its id is `io-failed:cluster`; each of several needs an id of its own, also in the remedy
     return replace(match, key=incident.id.removeprefix(f"{IO_FAILED}:")).with_wording(
         steps=(step(_REMEDY.format(id=incident.id)),)
     )
@@ -364,7 +380,8 @@ def _acknowledgment(incident: Incident, mutes: Iterable[Mute]) -> Mute | None:
 
 
 def _cells(failed: Collection[NodeFailure]) -> tuple[Concerned, ...]:
-    """Return the LUNs by node. Beside logged errors, which the matrix marks, earlier ones get another reason."""
+    """Return the LUNs and nodes that failures concern, each with the reason `io-failed` or `io-failed-earlier`."""
+    # the matrix marks only recent logged errors, so beside those, earlier failures need another reason
     has_marks = any(failure.is_recent and failure.io.events for failure in failed)
     reasons: dict[tuple[str, str], str] = {}
     for failure in failed:
@@ -469,7 +486,7 @@ def _to_check_since(failed: Collection[NodeFailure], now: int) -> str:
 def _as_lost_paths_error(
     match: Match, failed: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
 ) -> Match:
-    """Return a match with the title and evidence for recent failures that only a loss of all paths shows."""
+    """Return a match with the title and evidence for recent failures of LUNs that had no path, and logged no error."""
     recent = _io_by_node(failed)
     start = utc(min(io.start for io in recent.values()))
     end = utc(max(io.end for io in recent.values()))
@@ -477,7 +494,7 @@ def _as_lost_paths_error(
     how_often = f" {count(times, 'time')}" if times > 1 else ""
     labels = _labels(failed, examined)
     title = _on_array(_title(labels, recent), array)
-    if match.key:  # only the users tell several incidents apart
+    if match.key:  # only one of several incidents has a key, and then its users tell the titles apart
         title += f": {users_in_short(failed)}"
     seen = (
         f"I/O failed{how_often} between {start:%H:%M:%S} and {end:%H:%M:%S} UTC on {listed(labels)}. "
@@ -521,9 +538,9 @@ def _recent_notices(column: Column, now: int) -> list[Event]:
     if log is None:
         return []
     notices = [event for event in log.events if event.kind == POOL_NEARLY_FULL and event.luns]
-    if log.as_of is not None:
+    if log.as_of is not None:  # the time of the capture in an audit
         earliest = log.as_of - _NOTICE_SECONDS
-    elif column.doubt_kind in ("offline", "stopped"):
+    elif column.doubt_kind in ("offline", "stopped"):  # no agent runs that would withdraw old notices
         earliest = now - KEPT_SECONDS
     else:  # the agent withdraws them by its own clock, which may be why its report looks stale
         return notices

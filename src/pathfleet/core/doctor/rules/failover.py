@@ -55,8 +55,9 @@ def _paused(examined: Examined, watcher: str) -> Iterator[tuple[str, str, LongPa
 )
 def sbd_timeout_short(examined: Examined) -> Iterator[Match]:
     for node, seen, pause in _paused(examined, SBD):
-        # sbd(8): msgwait is twice the watchdog timeout, and Pacemaker waits a fifth longer
+        # the new timeout is a multiple of 5 s, and more than 5 s above the pause
         watchdog = (pause.seconds // 5 + 2) * 5
+        # sbd(8): msgwait is twice the watchdog timeout, and Pacemaker waits a fifth longer
         names = {"WATCHDOG": watchdog, "MSGWAIT": 2 * watchdog, "STONITH": watchdog * 12 // 5}
         match = on_node(node, f"{seen}, and the watchdog timeout is {pause.timeout} s")
         yield replace(match, names={key: str(value) for key, value in names.items()})
@@ -109,10 +110,11 @@ def nvme_shutdown_hangs(examined: Examined) -> Iterator[Match]:
 
 
 def _is_scanned(facts: NodeFacts) -> bool:
-    """Return whether LVM reads a stranded namespace. Without its view, only a volume on one shows that."""
+    """Return whether LVM reads a namespace that loses its network at shutdown, because only then the node hangs."""
     disks = [disk for disk in facts.disks or () if disk.wwid in facts.failover.stranded]
     names = {name for disk in disks for name in (disk.device, *disk.partitions)}
     has_volume = any(holder.is_volume for disk in disks for holder in disk.holders)
+    # if LVM's list of devices is unknown, only a volume on the namespace shows that
     return has_volume or any(scanned.device in names for scanned in (facts.lvm.devices if facts.lvm else ()))
 
 
@@ -142,6 +144,7 @@ def _requirement_match(name: str, values: dict[str, list[str]], examined: Examin
     seen = f"{row.setting} is {places}. {row.array} needs {wanted}, or {row.harm} ({row.source})"
     match = replace(on_cluster(seen, (node for nodes in values.values() for node in nodes)), key=name)
     remedy = row.without_agent if examined.is_audit and row.without_agent else row.remedy
+    # some node has the wrong value in `overrides`, where the usual remedy would have no effect
     if any(name + IN_OVERRIDES in result.unmet for result in examined.results.values()):
         remedy = f"Remove `{row.setting}` from the section `overrides`, which outranks all others. {remedy}"
     if row.kernel_argument:

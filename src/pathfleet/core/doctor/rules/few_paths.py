@@ -31,14 +31,16 @@ _IF_NOT_LONGHORN = "Otherwise log in to the other portals, so that the LUN has a
 def single_path(examined: Examined) -> Iterator[Match]:
     by_cause = examined.explained
     maps = [map_ for map_ in examined.single_path_maps() if map_.wwid not in by_cause.get(map_.node, ())]
+    # a local disk needs no map, and a disk outside its map only needs to be added
     with_better_step = explained(examined) if maps else ()
     return _weak((map_ for map_ in maps if (map_.node, map_.wwid) not in with_better_step), "one path", examined)
 
 
 def _weak(maps: Iterable[NodeMap], seen: str, examined: Examined) -> Iterator[Match]:
-    """Yield a match for each LUN of these maps. A map that `single-point-of-failure` has gets a repeated one."""
+    """Yield a match for each LUN of these maps, with the evidence `seen`."""
     usual: list[NodeMap] = []
     for map_ in maps:
+        # `single-point-of-failure` reports this map, so its match is repeated: only the doctor lists it
         if map_.wwid in examined.weak.get(map_.node, ()):
             yield from (replace(match, is_repeated=True) for match in per_lun([map_], seen))
         else:

@@ -58,6 +58,7 @@ def local_config_conflict(examined: Examined) -> Iterator[Match]:
         return
     for node, facts in examined.facts.items():
         drop_ins = render(examined.configuration, examined.overrides, examined.digest or "", version=facts.version)
+        # a local file may override the default that pathfleet adds, because the cluster has not configured that
         wanted = merged((drop_ins.without_default.baseline, drop_ins.overrides))
         for file in _local(facts):
             conflicts = [*_conflicts(file, wanted)]
@@ -66,11 +67,14 @@ def local_config_conflict(examined: Examined) -> Iterator[Match]:
 
 
 def _conflicts(file: ConfFile, wanted: Settings) -> Iterator[str]:
-    """Yield the settings of a local file that beat the cluster's: in a later file, or in a section of higher rank."""
+    """Yield a clause for each setting of a local file that overrides the cluster configuration, which is `wanted`.
+
+    A setting wins if multipathd reads its file later, or if its section has a higher rank.
+    """
     is_read_later = "/conf.d/" in file.name and _base_name(file).encode() > OVERRIDES_FILE.encode()
     for key, value in of_file(file.text).items():
         *section, keyword = key
-        if value == LISTED or keyword == "reservation_key":  # keys are hidden
+        if value == LISTED or keyword == "reservation_key":  # entries of lists add up, and keys are hidden
             continue
         setting = f"{' '.join(filter(None, section))} {keyword} {value}"
         cluster_value = wanted.get(key)
@@ -122,7 +126,10 @@ def _fatal_lines(facts: NodeFacts) -> list[str]:
 
 
 def _as_read(text: str, effective: str) -> str:
-    """Return a file with `.*` for each lone `*` that the node's multipathd took for it, as that of RHEL does."""
+    """Return a file as the node's multipathd has read it, so that the lint reports no `*` that works there.
+
+    The multipathd of RHEL takes a lone `*` for `.*`. Its `effective` configuration shows whether it did.
+    """
 
     def as_taken(setting: re.Match[str]) -> str:
         repaired = f'{setting[1]} ".*"'
@@ -171,6 +178,7 @@ def _blacklisted(
     disks = Disks(facts)
     running = path_choice.of_output(facts.effective or "")
     not_local = (*path_choice.of_file(examined.overrides), *(entry for entry in running if entry.is_built_in))
+    # `by_files` is the blacklist after the next reconfigure, and `as_read` the one that multipathd uses now
     by_files = Choice({entry: "" for entry in not_local if entry.is_exception} | places)
     as_read = Choice(dict.fromkeys(running, ""))
     for wwid in dict.fromkeys((*examined.configuration.wwids, *maps)):
@@ -197,7 +205,10 @@ def _is_declared(wwid: str, node: str, examined: Examined) -> bool:
 
 
 def _is_multipath_in_use(map_: MapFacts | None, facts: NodeFacts, disks: Disks, as_read: Choice) -> bool:
-    """Return whether a map has several paths and is known to be in use. `as_read`: the blacklist of multipathd."""
+    """Return whether a map has several paths and is known to be in use, so that its blacklisting is hardly meant.
+
+    `as_read` is the blacklist that multipathd uses now.
+    """
     if map_ is None or len(map_.slaves) < 2:
         return False
     if disks.hidden_by(map_.wwid, as_read):  # multipathd removes a map when it reads the blacklist, unless it is open
@@ -215,7 +226,7 @@ def _maybe_on_purpose(match: Match, map_: MapFacts | None) -> Match:
 
 
 def _hidden_paths(node: str, wwid: str, disks: Disks, settings: Choice) -> Iterator[Match]:
-    """Yield a match if the next reconfigure takes some paths from a map. To leave out a protocol can be a design."""
+    """Yield a match if a blacklist takes some paths from a map at the next reconfigure."""
     paths = [disk for disk in disks.candidates(wwid) if disk.is_path]
     hidden = {}
     for path, obstacles in zip(paths, settings.obstacles(paths), strict=True):
@@ -225,7 +236,7 @@ def _hidden_paths(node: str, wwid: str, disks: Disks, settings: Choice) -> Itera
     if hidden:
         lines = " and ".join(dict.fromkeys(map(settings.described, hidden.values())))
         seen = f"the map on {shortened(node, 100)} loses {listed(hidden)} at the next reconfigure, because of {lines}"
-        is_design = all(entry.keyword == "protocol" for entry in hidden.values())
+        is_design = all(entry.keyword == "protocol" for entry in hidden.values())  # a site may leave one out
         yield Match(
             "lun", wwid, seen, (node,), key="paths", severity="info" if is_design else "warning", is_advice=True
         )
@@ -293,7 +304,7 @@ def storage_lun_not_configured(examined: Examined) -> Iterator[Match]:
         return
     for wwid, expected in examined.expectations.items():
         if wwid in examined.configuration.wwids or wwid in examined.provided or expected.is_learned:
-            continue
+            continue  # it has an entry, needs none, or no file names it for a storage
         listed_by_node = {node: _is_in_wwids(examined, node, wwid) for node in examined.nodes if expected.on(node)}
         used = f"used by storage {listed(expected.storages)}"
         if lacking := tuple(node for node, is_listed in listed_by_node.items() if is_listed is False):
@@ -310,7 +321,7 @@ def _is_in_wwids(examined: Examined, node: str, wwid: str) -> bool | None:
         return wwid in facts.wwids
     if wwid in examined.unlisted.get(node, ()):
         return False
-    # a node publishes this only for its maps
+    # `unlisted` has only the maps that the file lacks, so it proves nothing about a LUN without a map
     return True if node in examined.unlisted and column is not None and wwid in column.maps else None
 
 
@@ -331,6 +342,7 @@ def reservation_key_shared(examined: Examined) -> Iterator[Match]:
     if len(examined.columns) > 1 and any(reservations.is_key(key[-1], value) for key, value in merged(texts).items()):
         yield on_cluster("the cluster configuration gives one key to all nodes")
         return
+    # nodes publish only a checksum of each key, and each LUN as a mark, which is a short hash of its WWID
     for mark, nodes in traits.shared(examined.results, examination.KEY_CHECKSUM):
         for wwid in examined.luns_of([mark]):
             yield Match("lun", wwid, f"the same key on {listed(nodes)}", nodes)
@@ -374,7 +386,7 @@ def drop_ins_outrank_proxmox(examined: Examined) -> Iterator[Match]:
         applied = examined.columns[node].published.applied
         if names := [file.name for file in ours if _base_name(file) != retired.FILE]:
             yield on_node(node, listed(names))
-        elif applied is not None and applied.digest is not None:  # the executor reports them
+        elif applied is not None and applied.digest is not None:  # a node with a digest still has these files
             yield on_node(node, f"files of configuration {shortened(applied.digest, 8)}")
 
 

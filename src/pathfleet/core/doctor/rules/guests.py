@@ -78,7 +78,7 @@ def commands_for(guests: Collection[tuple[str, str]], code: str) -> str:
 def command_for(guest: str, code: str) -> str:
     """Return the command that resumes a guest, or that gives it a new process."""
     number = number_of(User(GUEST, guest, frozenset()))
-    if number is None:
+    if number is None:  # it has no ID of Proxmox VE, so it is a guest of libvirt
         name = argument(guest.partition(" ")[2], "NAME")
         return f"virsh resume {name}" if code == GUEST_PAUSED else f"virsh destroy {name} && virsh start {name}"
     if code == GUEST_PAUSED:
@@ -121,11 +121,12 @@ def guest_dead_disk(examined: Examined) -> Iterator[Match]:
 
 
 def _match(guests: list[StuckGuest], state: str, caution: str, examined: Examined) -> Match:
-    """Return the match of all guests. Its evidence begins with the latest, so an acknowledgment covers no further."""
+    """Return one match for all stuck guests, with the commands that make them run again. `state` ends its title."""
     who = guests[0].name if len(guests) == 1 else count(len(guests), "guest")
     steps = [verbatim(commands_for([(guest.node, guest.name) for guest in guests], guests[0].code)), step(caution)]
     if broken := listed(dict.fromkeys(part for guest in guests for part in _broken_below(guest, examined))):
         steps.insert(0, verbatim(f"First repair {broken.replace('`', '?')}."))
+    # the latest guest comes first, so that a further one changes the evidence and ends an acknowledgment
     seen = listed(f"{guest.name} has been down since {utc(guest.since):%Y-%m-%d %H:%M:%S} UTC" for guest in guests)
     match = on_cluster(seen, {guest.node for guest in guests})
     title = f"{who} on {listed(match.nodes)} {state}"

@@ -26,7 +26,7 @@ from pathfleet.core.use.reports import current_users
 )
 def leftover_map(examined: Examined) -> Iterator[Match]:
     if not examined.notes.on_demand:
-        return
+        return  # no admin has declared that a plug-in attaches LUNs on demand
     for node, report in current_users(examined.columns.values()).items():
         if report.unseen or report.cut:
             continue  # any map may have a user that the report lacks
@@ -37,7 +37,7 @@ def leftover_map(examined: Examined) -> Iterator[Match]:
                 continue  # an empty one has no user, but belongs to its group
             if not maps[wwid].paths_active:
                 continue  # that is `luns-failed`
-            # an admin must have declared it, because the plug-in for TrueNAS keeps all its LUNs on all nodes
+            # an admin must have declared the array as on demand: the plug-in for TrueNAS keeps all LUNs on all nodes
             is_declared = examined.notes.is_on_demand(examined.targets(node, wwid))
             if is_declared and examined.is_on_demand(node, wwid) and not _is_static(wwid, node, examined):
                 seen = f"no known user on {shortened(node, 100)}"

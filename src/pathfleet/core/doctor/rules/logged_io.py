@@ -95,6 +95,7 @@ def _with_remedy(match: Match, reasons: Sequence[_Reason], failed: _Failures, ex
     if _has_failed_requests(reasons):
         steps.append(_MAY_BE_MORE)
     columns = examined.columns.values()
+    # another node has mounted the stopped file system since, so a check or a new mount would damage it
     taken_over = (node for node, io in failed if io.stopped and is_mounted_elsewhere(node, io.stopped, columns))
     if nodes := listed(dict.fromkeys(taken_over)):
         action = f"reboot {nodes}"
@@ -136,14 +137,19 @@ def _still_stopped(failed: _Failures) -> Iterator[str]:
 
 
 def _reasons(failed: _Failures) -> Iterator[_Reason]:
-    """Yield for each LUN the array's answers, or else a failed request, or else its stopped file system."""
+    """Yield the logged events that best explain why the I/O of each LUN failed on each node.
+
+    These are all answers of the array. Without any, it is one failed request, or else a stopped file system.
+    """
     for node, io in failed:
         for lun in sorted(io.luns):
             events = [event for event in io.events if lun in event.luns]
             events.sort(key=lambda event: (event.kind == STOPPED, rank(event)))
             answers = list(filter(is_answer, events))
             for event in answers or events[:1]:
+                # the title begins with the latest answer of each LUN, which has no newer one
                 newer = sum((answer.first or 0) > (event.first or 0) for answer in answers)
+                # blame the loss of all paths only if the array gave no answer, and such a loss gives this error
                 had_no_path = io.lost_paths and not answers and LunError(lun, event).fits_lost_paths
                 yield _Reason(node, lun, event, newer, had_no_path)
 
@@ -232,7 +238,7 @@ def _checks(failed: _Failures) -> Iterator[str]:
 
 
 def _evidence(failed: _Failures, examined: Examined) -> tuple[LogEvent, ...]:
-    """Return a few events. LUNs and kinds take turns, so that one message on many nodes hides no other."""
+    """Return the few logged events that a problem shows. One message on many nodes must not hide the others."""
     events = [(node, event) for node, io in failed for event in io.events if not io.luns.isdisjoint(event.luns)]
     events.sort(key=lambda pair: rank(pair[1]))
     of_kind = Counter[str]()
@@ -240,6 +246,7 @@ def _evidence(failed: _Failures, examined: Examined) -> tuple[LogEvent, ...]:
     turns = {}
     for node, event in events:
         repeats = of_luns[event.kind, event.luns]
+        # the first event of each kind sorts first, then the first for other LUNs, and repetitions last
         turns[node, event] = repeats, of_kind[event.kind] > 0
         of_luns[event.kind, event.luns] += 1
         of_kind[event.kind] += 1

@@ -35,7 +35,10 @@ _Sessions = Sequence[Session]
 
 
 def _alike(examined: Examined, chosen: Callable[[str, Pathless], _Sessions]) -> Iterator[tuple[_Sessions, Match]]:
-    """Yield one match for the nodes with the same `chosen` sessions, together with these sessions."""
+    """Group the nodes for which `chosen` returns the same sessions, so that they are one problem.
+
+    Yield the sessions of each group with its match, which names their portals and has no remedy yet.
+    """
     nodes_by_sessions = defaultdict[_Sessions, list[str]](list)
     for node, result in examined.results.items():
         if result.pathless and (sessions := chosen(node, result.pathless)):
@@ -54,17 +57,18 @@ def _portals_by_target(sessions: _Sessions) -> str:
 
 
 def _has_loss(node: str, examined: Examined) -> bool:
-    """Return whether another problem is about the node's silence, or about paths that it had."""
+    """Return whether another problem already covers a node: it has lost paths, is silent, or is in maintenance."""
     if (column := examined.columns.get(node)) is None:
         return False
     is_silent_with_luns = column.doubt and (column.maps or column.had)
     if is_silent_with_luns or node in examined.planned.nodes:
         return True
     report = column.published.fabric
+    # the `profiles` have one letter for the state of each path
     if report and not _LOST_PATH.isdisjoint("".join(report.profiles)):
         return True
     result = column.published.examination
-    return bool(result and result.not_logged_in)
+    return bool(result and result.not_logged_in)  # its last boot has left out logins that it had
 
 
 def _login_commands(records: _Sessions) -> str:
@@ -91,6 +95,7 @@ def login_without_session(examined: Examined) -> Iterator[Match]:
     yield from _lacking_sessions(examined)
     yield from _maybe_unused_portals(examined)
     for place, match in enumerate(without_any_session(examined)):
+        # in an audit without LUNs, `no-luns` shows the first of these matches as its reason
         is_shown_by_no_luns = place == 0 and examined.is_empty_audit
         yield replace(match, is_advice=True, is_repeated=is_shown_by_no_luns)
 
@@ -99,7 +104,7 @@ def _lacking_sessions(examined: Examined) -> Iterator[Match]:
     """Yield the matches of node records whose sessions would give paths."""
     for records, bare in _alike(examined, lambda node, pathless: _unexplained(node, pathless.lacking, examined)):
         match = _with_login_steps(bare, records, examined)
-        if examined.is_audit:  # a portal that refuses the login is not just unused
+        if examined.is_audit:  # only a refusal in the log shows that the portal is not just unused
             yield replace(match, is_advice=not match.evidence.events)
         else:
             yield replace(match, is_advice=all(_is_known(node, records, examined) for node in match.nodes))
@@ -133,10 +138,10 @@ def _with_login_steps(match: Match, records: _Sessions, examined: Examined) -> M
 
 
 def _all_failed(examined: Examined, node: str, pathless: Pathless) -> _Sessions:
-    """Return the automatic records of a node without sessions. With other LUNs, it may have left iSCSI behind."""
+    """Return the automatic iSCSI records of a node on which every login has failed, else none."""
     column = examined.columns.get(node)
     if not pathless.unopened or (column and column.maps) or _has_loss(node, examined):
-        return ()
+        return ()  # a node that has other LUNs may have stopped using iSCSI, and a loss is another problem
     return _unexplained(node, pathless.unopened, examined)
 
 
@@ -155,7 +160,7 @@ def without_any_session(examined: Examined) -> Iterator[Match]:
 
 
 def _unexplained(node: str, records: _Sessions, examined: Examined) -> _Sessions:
-    """Return the records that still lack a session, and whose portal no cause names. Other faults hide none."""
+    """Return the records that still have no session, except at portals whose lost paths another problem reports."""
     column = examined.columns.get(node)
     if not (records and column):
         return records
@@ -169,6 +174,7 @@ def _unexplained(node: str, records: _Sessions, examined: Examined) -> _Sessions
             name = report.targets[target].name
             if state == UP:  # after a login, the report is newer than the examination
                 logged_in.add(name)
+            # a pattern has one letter for each connection, with the state of its path
             if state == GONE or any(path_pattern[place] in _LOST_PATH for path_pattern in report.profiles):
                 lost.add(portal_of(name))
     unopened = (record for record in records if f"{record.target}@{record.portal}" not in logged_in)
@@ -176,10 +182,11 @@ def _unexplained(node: str, records: _Sessions, examined: Examined) -> _Sessions
 
 
 def _is_known(node: str, records: _Sessions, examined: Examined) -> bool:
-    """Return whether these portals were decommissioned, or a comparison with other nodes already warns."""
+    """Return whether missing sessions need no warning: their portals were decommissioned, or another rule warns."""
     report = examined.fabric_report(node)
     if report and all(record.portal in report.decommissioned for record in records):
         return True
+    # `single-point-of-failure` warns of a `part`, and `luns-below-peers` of unusually few paths
     return any(weakness.part or not weakness.is_usual for weakness in examined.weaknesses if weakness.node == node)
 
 
@@ -326,6 +333,7 @@ def _unscanned_without_problem(examined: Examined) -> dict[frozenset[str], list[
         if _has_loss(node, examined):
             continue
         for wwid, cell in examined.troubled_cells(node).items():
+            # `single-path`, `luns-below-expected` and `single-domain` report these
             if cell.paths_total == 1 or not _NAMED_ELSEWHERE.isdisjoint(cell.flags):
                 reported[node].add(wwid)
         if luns := examined.unscanned[node].luns - reported[node]:

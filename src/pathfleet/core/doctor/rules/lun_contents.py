@@ -91,15 +91,16 @@ def mounted_beside_writer(examined: Examined) -> Iterator[Match]:
 
 
 def _writers_match(writers: Sequence[Claim], claims: Sequence[Claim], examined: Examined) -> Match:
-    """Return a match that first rules out a failover, because an idle node logs nothing when it is fenced.
+    """Return the match of a file system or pool with several writers, and choose the node that must stop using it.
 
-    A cluster manager starts the new writer only after it has fenced the oldest. By hand, the newest is the mistake.
+    The remedy first rules out that a node was fenced, because an idle node logs nothing then. A cluster manager starts
+    a new writer only after it has fenced the oldest. If an admin started one, the newest is the mistake.
     """
     oldest = writers[0]
     newest = writers[-1]
     names = {"OLDEST": oldest.node, "NEWEST": newest.node}
     keyed_luns = examined.answers(KEY_CHECKSUM).keys() & set(oldest.item.luns)
-    if keyed_luns:
+    if keyed_luns:  # they have a reservation key in multipath.conf, so the array can show which node was fenced
         names["DEV"] = examined.map_name(newest.node, min(keyed_luns))
         leaving = max(writers, key=lambda claim: claim.is_stopped)
         first_step = _READ_KEYS
@@ -116,7 +117,7 @@ def _writers_match(writers: Sequence[Claim], claims: Sequence[Claim], examined: 
 
 
 def _conflict(claims: Sequence[Claim], leaving: Claim, examined: Examined, verb: str) -> Match:
-    """Return the match of one object. Its steps are for the node that is `leaving`."""
+    """Return the match of a file system or pool that several nodes use. The remedy makes `leaving` stop using it."""
     nodes = tuple(in_order(claim.node for claim in claims))
     item = leaving.item
     what = f"{described(item)} on LUN {listed(map(examined.label, item.luns))}"
@@ -151,10 +152,11 @@ def subject_of(item: LunObject) -> str:
 
 
 def _dispensability(claim: Claim, examined: Examined) -> tuple[bool, ...]:
-    """Return a key that is largest for the writer that loses least by letting go. One that has dropped out leads."""
+    """Return a sort key that is largest for the writer that should stop, because it loses least by that."""
     column = examined.columns[claim.node]
     has_no_path = any(column.maps[wwid].state == Health.FAILED for wwid in claim.item.luns if wwid in column.maps)
     is_busy_pool = claim.item.kind == THIN_POOL and claim.item.is_open
+    # a writer that has already stopped, lost its paths or gone silent comes before one that works
     return claim.is_stopped, has_no_path, not is_current(column), not is_busy_pool
 
 
@@ -207,7 +209,7 @@ def stale_device(examined: Examined) -> Iterator[Match]:
         stale_by_node[stale.device.node].append(stale)
     for node, stale_devices in stale_by_node.items():
         items = [stale.device.item for stale in stale_devices]
-        # the device that is open is the current one
+        # two nodes have devices that contradict each other; if only the rival's is open, that is the current one
         is_certain = all(stale.rival.item.is_open and not stale.device.item.is_open for stale in stale_devices)
         volumes = listed(volume_of_dm(item.name) for item in items)
         devices = "a stale device" if len(items) == 1 else "stale devices"

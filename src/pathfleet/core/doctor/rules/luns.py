@@ -33,6 +33,7 @@ _ADD_WWID = "To keep the map, run `multipath -a WWID` on NODE."
 )
 def map_not_allowed(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
+        # `Maps` predicts which maps multipathd creates at the next boot
         maps = Maps(facts, examined.configuration.wwids)
         if examined.configuration.wwids:  # the node is about to have the cluster's policy
             maps.policy = "strict" if is_strict(examined.configuration, examined.overrides) else None
@@ -64,6 +65,7 @@ def lun_not_configured(examined: Examined) -> Iterator[Match]:
     if not allowlist or not is_strict(examined.configuration, examined.overrides):
         return
     with_own_problem = (match.subject for match in files.storage_lun_not_configured.find(examined))
+    # `provided`: NVMe namespaces and the LUNs of Proxmox VE's own storages need no entry
     maps = examined.maps(set(examined.luns).difference(allowlist, examined.provided, with_own_problem))
     yield from per_lun((map_ for map_ in maps if not examined.is_on_demand(map_.node, map_.wwid)), "has a map")
 

@@ -38,11 +38,14 @@ _ALLOW: Final = "If the allowlist lacks the LUN, run `pathfleet config lun add W
 
 
 def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Disk]]:
-    """Return the WWID and disk of each device that is or should be a path of a map. Includes partitions."""
+    """Return the disks and partitions that programs must not use directly, because they are or should be paths.
+
+    Each device name has the WWID of its LUN and its whole disk.
+    """
     disks = facts.disks or ()
     disk_counts = Counter(disk.wwid for disk in disks)
     needing_map = {*examined.configuration.wwids, *(map_.wwid for map_ in facts.maps or ())}
-    # a LUN that was used through one of its disks does not get better when the others disappear
+    # `bypassed`: LUNs that were used through one of several disks. They still need a map when the others disappear.
     column = examined.columns.get(facts.node)
     if last := examined.earlier or (column.published.examination if column else None):
         needing_map.update(last.bypassed)
@@ -178,10 +181,10 @@ def _uses_without_lvm(disk: Disk) -> list[str]:
 
 
 def _without_map(facts: NodeFacts, wwid: str) -> str:
-    """Return the end of a sentence with the line that keeps a LUN from having a map. Empty if it has one."""
+    """Return a clause such as "; the LUN has 2 disks and no map", with the blacklist line that causes it, if any."""
     if _may_have_map(facts, wwid):
         return ""
-    # an acceptance ends with other words, so this must not name further lines
+    # only `wwid` lines are named: an acceptance has a checksum of this text, so further words would end it
     places = path_choice.places_in((file.name, file.text) for file in facts.files)
     by_wwid = Choice({entry: place for entry, place in places.items() if entry.keyword == "wwid"})
     lines = [
@@ -244,6 +247,7 @@ def _scanned_paths_match(node: str, facts: NodeFacts, examined: Examined) -> Mat
     example = min((path.device for path in paths if path.pv), default=scanned[0])
     wwid, disk = components[example]
     is_partition = example != disk.device
+    # the remedy replaces DEV by the whole map, which would be wrong for a partition
     return Match("node", node, seen, (node,), {} if is_partition else {"DEV": disk.device, "WWID": wwid})
 
 
@@ -306,7 +310,7 @@ def duplicate_pv(examined: Examined) -> Iterator[Match]:
 
 
 def _only_lun(devices: list[str], examined: Examined, facts: NodeFacts) -> str | None:
-    """Return the WWID if all these devices are paths or the map of one LUN."""
+    """Return the WWID for the remedy if all these devices are paths or the map of one LUN, and so no snapshot."""
     wwids = {device: wwid for device, (wwid, _) in _components(examined, facts).items()}
     for map_ in facts.maps or ():
         wwids |= dict.fromkeys(filter(None, (map_.name, map_.device)), map_.wwid)
@@ -370,6 +374,7 @@ def _for_volume(_: Examined, match: Match) -> Match:
 def guest_group_active(examined: Examined) -> Iterator[Match]:
     storage_groups = {storage.vgname for storage in examined.storages.storages.values()}
     for node, facts in examined.facts.items():
+        # a disk that holds the group of a configured storage belongs to the host, not to a guest
         host_disks = {(active.wwid, active.volume) for active in facts.guest_groups if active.group in storage_groups}
         groups = [active for active in facts.guest_groups if (active.wwid, active.volume) not in host_disks]
         for active in groups[:_GUEST_GROUPS_LIMIT]:

@@ -38,7 +38,8 @@ _ALIASES = "Give each LUN the same `alias` on all nodes, or open LUNs only by WW
 def friendly_names(examined: Examined) -> Iterator[Match]:
     """Yield the LUNs with such a name, unless `alias-differs` or `alias-conflict` has them."""
     left_out = {match.subject for match in alias_differs.find(examined)}
-    left_out.update(filter(examined.demand.is_of_plugin, examined.demand.plugin_luns))  # an alias needs an entry
+    # an alias needs an entry in the allowlist, which the disk of a storage plug-in must not have
+    left_out.update(filter(examined.demand.is_of_plugin, examined.demand.plugin_luns))
     for _, maps in _shared_names(examined):
         if any(_is_opened_by_name(map_, examined) or _may_be_opened_by_name(map_, examined) for map_ in maps):
             left_out.update(map_.wwid for map_ in maps)
@@ -46,15 +47,15 @@ def friendly_names(examined: Examined) -> Iterator[Match]:
 
 
 def _is_opened_by_name(map_: NodeMap, examined: Examined) -> bool:
-    """Return whether a guest or a storage refers to a map by another name than its WWID."""
+    """Return whether a guest or a storage refers to a map by its name, and so gets the wrong LUN if names differ."""
     is_configured = map_.name in examined.named_by_guests or map_.name in examined.expectations
     return map_.name != map_.wwid and (is_configured or map_.wwid in _users_on(map_.node, examined).by_map_name)
 
 
 def _may_be_opened_by_name(map_: NodeMap, examined: Examined) -> bool:
-    """Return whether a map is the whole disk of a guest, and nothing tells by which name."""
+    """Return whether a guest has a map as its whole disk, and it is unknown whether it opens the map by its name."""
     if examined.guests and examined.guests.knows_guests(map_.node):
-        return False
+        return False  # the configurations of the guests were read, so `_is_opened_by_name` is certain
     report = _users_on(map_.node, examined)
     kinds = {user.kind for user in report.users if map_.wwid in user.luns}
     return GUEST in kinds and kinds.isdisjoint((GROUP, MOUNT, POOL)) and map_.wwid not in report.by_other_name
@@ -65,9 +66,10 @@ def _users_on(node: str, examined: Examined) -> Users:
 
 
 def _named_by_nodes(examined: Examined) -> Iterator[Match]:
-    """Yield the shared LUNs with a name such as mpatha that is no configured alias."""
+    """Yield the shared LUNs that nodes have named mpatha or the like, which can be another LUN on the next node."""
     configured = {properties.get("alias") for properties in examined.configuration.wwids.values()}
     friendly = (wwid for wwid, name in examined.aliases().items() if FRIENDLY.fullmatch(name))
+    # to save time, visit only the LUNs whose names differ between nodes, or are such a name on all of them
     for wwid, maps in by_lun(examined.disputed_maps(also=friendly)).items():
         if len(maps) == 1 and len(examined.nodes) > 1:
             continue  # no other node opens a boot LUN
@@ -110,6 +112,7 @@ def _shared_names(examined: Examined) -> Iterator[tuple[str, list[NodeMap]]]:
         if map_.name and map_.name != map_.wwid:
             owners.setdefault(map_.name, []).append(map_)
     for name, maps in owners.items():
+        # only LUNs that have a node in common can be mixed up, which the boot LUNs of two nodes cannot
         if wwids := meeting({map_.wwid: nodes[map_.wwid] for map_ in maps}):
             yield name, [map_ for map_ in maps if map_.wwid in wwids]
 
@@ -127,6 +130,7 @@ def _shared_names(examined: Examined) -> Iterator[tuple[str, list[NodeMap]]]:
     without_agent=_ALIASES,
 )
 def alias_differs(examined: Examined) -> Iterator[Match]:
+    """Yield the LUNs whose names differ between nodes. It is only advice unless something opens one by its name."""
     shared = dict(_shared_names(examined))
     for wwid, maps in by_lun(map_ for map_ in examined.disputed_maps() if map_.name).items():
         names = {map_.name for map_ in maps if map_.name}
@@ -135,11 +139,12 @@ def alias_differs(examined: Examined) -> Iterator[Match]:
         match = of_lun(wwid, maps, _names(maps) + _outside_nodes(examined, wwid, maps))
         aliases = names - {wwid}
         opened = {map_.name for map_ in maps if _is_opened_by_name(map_, examined)}
-        is_first_alias = len(aliases) == 1  # each rollout of one passes through this state
-        has_other_row = any(alias in shared or FRIENDLY.fullmatch(alias) for alias in aliases)
+        # some nodes have one alias and the others the WWID, as during each rollout of a new alias
+        is_first_alias = len(aliases) == 1
+        has_other_rule = any(alias in shared or FRIENDLY.fullmatch(alias) for alias in aliases)
         if not is_first_alias and opened.difference(shared):  # `alias-conflict` has the names that LUNs share
             yield match
-        elif not has_other_row:
+        elif not has_other_rule:
             yield replace(match, is_advice=True, severity="info" if is_first_alias and examined.is_audit else None)
 
 

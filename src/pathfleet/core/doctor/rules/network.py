@@ -87,6 +87,7 @@ def _arp_remedy(interfaces: Iterable[str]) -> str:
 )
 def interfaces_share_subnet(examined: Examined) -> Iterator[Match]:
     for node, result in examined.results.items():
+        # `arp` has the harmful sysctls of an interface, and is None if no other interface is in its subnet
         unsafe = (network for network in result.networks if any(interface.arp for interface in network.interfaces))
         networks = [network for network in unsafe if network.name not in _with_detours(examined, node)]
         if not networks:

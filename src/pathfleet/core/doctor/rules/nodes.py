@@ -137,6 +137,7 @@ def release_too_old(examined: Examined) -> Iterator[Match]:
 def report_unreadable(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         wrong = [text for text in (column.published.trouble, *column.published.invalid) if text]
+        # `torn`: the node may be writing the value right now. `is_unheard`: the store is at fault, not the node.
         if wrong and not column.published.torn and not column.is_unheard:
             yield on_node(node, "; ".join(shortened(text) for text in wrong))
 
@@ -169,6 +170,7 @@ def node_warning(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         # its other warnings have rules of their own
         warnings = [*proxmox_warnings(column)]
+        # the report had no room for the details of some maps, which alone is only information
         if column.published.cut and not column.published.is_cut_lossless:
             yield replace(on_node(node, "; ".join((CUT, *warnings))), severity=None if warnings else "info")
         elif warnings:
@@ -199,6 +201,7 @@ def cluster_warning(examined: Examined) -> Iterator[Match]:
 )
 def node_without_agent(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
+        # `gap`: the report of Proxmox VE leaves LUNs out. A node in doubt or a forgotten one has another rule.
         if column.gap and column.proxmox_reports and column.doubt is None and node not in examined.forgotten:
             yield on_node(node, column.gap)
 
@@ -231,7 +234,7 @@ def clock_skew(examined: Examined) -> Iterator[Match]:
     for node in examined.nodes:
         column = examined.columns.get(node)
         if node in examined.captured or (column and column.is_misjudged):
-            continue
+            continue  # a capture has a time of its own, and `own-clock-wrong` reports the reader's wrong clock
         ahead_seconds = 0
         if facts := examined.facts.get(node):
             ahead_seconds = facts.time - examined.now
@@ -320,7 +323,8 @@ def change_incomplete(examined: Examined) -> Iterator[Match]:
         from pathfleet.core.config.rollout.leftover_texts import advice, fact  # noqa: PLC0415 - `status` only prints problems
 
         match = on_node(node, shortened("; ".join(map(fact, applied.leftovers)), 500))
-        if not executor_has_stopped(column):  # or a map may have lost its paths since
+        # the steps of a stopped executor can be out of date, because a map may have lost its paths since
+        if not executor_has_stopped(column):
             clauses = dict.fromkeys(map(advice, applied.leftovers))
             match = match.with_wording(steps=tuple(verbatim(f"On {node}, {clause}.") for clause in clauses))
         yield match
@@ -335,12 +339,13 @@ def change_incomplete(examined: Examined) -> Iterator[Match]:
     action="wait",
 )
 def rollout(examined: Examined) -> Iterator[Match]:
+    """Yield the progress of a rollout while nodes wait for their turn, so that their delay is no warning."""
     from pathfleet.core.config.rollout.stages import proves  # noqa: PLC0415 - `status` only prints
 
     behind = _behind(examined)
     if waiting := tuple(typed_names.in_order(node for node in behind if _awaits_turn(node, examined))):
         reports = [column.published.applied for column in examined.columns.values()]
-        done = sum(proves(applied, examined.digest) for applied in reports if applied)
+        done = sum(proves(applied, examined.digest) for applied in reports if applied)  # applied without an error
         yield Match(
             "cluster",
             "cluster",
@@ -361,7 +366,7 @@ def rollout(examined: Examined) -> Iterator[Match]:
     groups=(REBOOT,),
 )
 def executor_not_running(examined: Examined) -> Iterator[Match]:
-    behind = _behind(examined)
+    behind = _behind(examined)  # for these nodes, `config-not-applied` names the stopped executor
     for node, column in examined.columns.items():
         if node not in behind and _reports_config(column) and executor_has_stopped(column):
             match = on_node(node, f"its agent reports, but its executor has not for more than {STALE} s")
@@ -383,6 +388,7 @@ def executor_not_running(examined: Examined) -> Iterator[Match]:
     groups=(REBOOT, TOGETHER),
 )
 def journal_unread(examined: Examined) -> Iterator[Match]:
+    """Yield the nodes that cannot read the kernel's messages, because of journald or because no executor responds."""
     for node, column in examined.columns.items():
         log = column.published.log
         info = column.published.info
@@ -395,6 +401,7 @@ def journal_unread(examined: Examined) -> Iterator[Match]:
         if not log.lacks_executor:
             yield match
         elif is_lasting and not _has_executor_problem(column, examined):
+            # the executor reads the journal, and no other rule reports its absence, so this one has its remedy
             yield match.with_wording(steps=(step(executor_not_running.remedy),), action=executor_not_running.action)
 
 
@@ -415,6 +422,7 @@ def no_executor(examined: Examined) -> Iterator[Match]:
     if not lacking:
         return
     warned = (match.subject for match in journal_unread.find(examined))
+    # a reboot or a maintenance window explains the absence, and `journal-unread` already warns of it
     explained = examined.rebooting.union(examined.planned.nodes, warned)
     nodes = [node for node in lacking if not _has_executor_problem(examined.columns[node], examined)]
     if nodes := typed_names.in_order(set(nodes) - explained):
@@ -431,8 +439,8 @@ def _lacks_executor(column: Column, examined: Examined) -> bool:
 
 
 def _has_executor_problem(column: Column, examined: Examined) -> bool:
-    """Return whether another rule reports that no executor runs."""
-    if column.published.applied:
+    """Return whether `executor-not-running` or `config-not-applied` already reports that the node has no executor."""
+    if column.published.applied:  # only an executor publishes this, so the node had one
         return executor_has_stopped(column)
     return bool(examined.digest and _not_applied(column, examined.digest))
 
@@ -452,13 +460,14 @@ def _awaits_turn(node: str, examined: Examined) -> bool:
 
 
 def executor_has_stopped(column: Column) -> bool:
-    """Return whether the executor is silent, by the clock of its own node."""
+    """Return whether the executor's last report was already stale when the agent of its node last reported."""
     applied, info = column.published.applied, column.published.info
     if applied is None or info is None or info.clock_stepped:
-        return False
+        return False  # there are no two times to compare, or the node's clock was set between them
     boot = column.published.boot
+    # the executor's report is known only up to the time at which the store last got the agent's report
     known_until = column.published.stored_at or info.time
-    if boot and boot.new and 0 <= known_until - boot.start <= STALE:  # its first report may still be due
+    if boot and boot.new and 0 <= known_until - boot.start <= STALE:  # just booted, so its report may be due
         return False
     return known_until - applied.time > STALE
 
@@ -522,6 +531,7 @@ def name_kept(examined: Examined) -> Iterator[Match]:
     needs=("files", "effective"),
 )
 def config_drifted(examined: Examined) -> Iterator[Match]:
+    """Yield the nodes that have applied the current configuration, but whose multipathd shows other values."""
     if not examined.digest:
         return
     for node, facts in examined.facts.items():
@@ -536,7 +546,8 @@ def config_drifted(examined: Examined) -> Iterator[Match]:
         for difference in drift.differences(replace(drop_ins, names=names), facts.effective):
             if difference.needs_restart and applied.leftovers:
                 continue  # `change-incomplete` has it
-            if difference.proven and difference.keyword != "reservation_key":  # keys are hidden
+            # a value that multipathd does not print is not `proven` to differ, and reservation keys are hidden
+            if difference.proven and difference.keyword != "reservation_key":
                 drifted.append(str(difference))
         if drifted:
             yield on_node(node, listed(drifted))

@@ -37,7 +37,7 @@ def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
 
 
 def _without_left_out(examined: Examined, node: str, report: NvmeInfo) -> NvmeInfo:
-    """Return a report without the controllers that the boot has left out, because these have a cause."""
+    """Return a report without the lost controllers that the last boot did not connect. `not-logged-in` has those."""
     result = examined.columns[node].published.examination
     left_out = result.not_logged_in if result else None
     if not left_out or all(node not in cause.nodes for cause in examined.causes_of("not-logged-in")):
@@ -48,7 +48,10 @@ def _without_left_out(examined: Examined, node: str, report: NvmeInfo) -> NvmeIn
 
 
 def if_active_standby(cause: CauseEntry, examined: Examined) -> Steps:
-    """Return the step for an array with a standby controller, if a cause leaves namespaces half of their paths."""
+    """Return a step that lowers the expected paths, if a cause leaves NVMe namespaces exactly half of their paths.
+
+    An array that serves namespaces only on its active controller looks like that without any fault.
+    """
     if examined.is_audit or not (cause.luns and examined.namespaces.issuperset(cause.luns)):
         return ()
     wwid = cause.luns[0]
@@ -64,12 +67,13 @@ def if_active_standby(cause: CauseEntry, examined: Examined) -> Steps:
 
 
 def _unless_leftover(examined: Examined, match: Match) -> Match:
-    """Return a match as advice if the dead disks have only closed volumes, of LUNs that are lost and unused."""
+    """Lower the error of dead disks to advice if they hold only volume groups that nothing uses, so no I/O fails."""
     from pathfleet.core.use.states import use_of  # noqa: PLC0415 - not needed while no LUN is lost
 
     node = match.subject
     if node not in examined.columns or node not in examined.results:
         return match
+    # the volume groups on the dead disks; an empty name stands for any other user, and so keeps the error
     groups = {group for group, _ in values_in(examined.results[node].traits.get(DEAD_GROUPS, ""))}
     uses = [use_of(wwid, node, examined.evidence_of_use) for wwid in examined.columns[node].nvme.had]
     leftovers = {user.name for use in uses if use.state == "unused" for user in use.users}
@@ -127,7 +131,7 @@ def _first_dead_volume(facts: NodeFacts) -> dict[str, str]:
     may_leave=True,
 )
 def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
-    """Yield a match for each node. Nodes that agree in maintenance and transport are one problem."""
+    """Yield a match for each node that has lost controllers. Nodes that need the same remedy are one problem."""
     reports = {node: _without_left_out(examined, node, report) for node, report in _reported(examined)}
     in_maintenance = {node for cells in examined.planned.cells for node in cells.nodes}
     kinds = {node: (node in in_maintenance, _is_on_fc(report)) for node, report in reports.items() if report.given_up}
@@ -138,7 +142,7 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
             key = "planned" if is_planned else "cluster"
             state = "have lost NVMe/FC controllers" if is_on_fc else "need a new NVMe connect"
             match = replace(match, key=f"{key}-fc" if is_on_fc else key).with_wording(title=f"{nodes} nodes {state}")
-        # the loss of any other controller is also a cause
+        # a maintenance window explains the loss; if it took a controller outside the window, a cause reports that
         yield replace(match, severity="info", is_planned=True) if is_planned else match
 
 
@@ -147,11 +151,12 @@ def _is_on_fc(report: NvmeInfo) -> bool:
 
 
 def _controllers_match(node: str, report: NvmeInfo, examined: Examined) -> Match:
-    """Return the match of the controllers that a node has given up. It has their commands if they are safe."""
+    """Return the match of the controllers that a node has lost, with the commands that connect them again."""
     subsystems = sorted({controller.nqn for controller in report.given_up})
     ports = in_order({controller.traddr for controller in report.given_up})
     match = on_node(node, f"no controller for {listed(subsystems)} at {listed(ports)}")
     commands = [controller.command for controller in report.given_up]
+    # the commands come from the node, so they are shown only if they cannot break the text of the remedy
     is_safe = all(line.isprintable() and "`" not in line and len(line) < _COMMAND_LIMIT for line in commands)
     connect = " and ".join(f"`{line}`" for line in commands) + and_more(report.more) if is_safe else "`nvme connect`"
     on_purpose = "" if examined.is_audit else f" {filled(_ON_PURPOSE, match)}"
@@ -242,7 +247,7 @@ def _limit(controller: Controller) -> tuple[int, str] | None:
 
 
 def _in_use(examined: Examined, facts: NodeFacts) -> set[str]:
-    """Return the LUNs with a storage, a mount or another device on them."""
+    """Return the LUNs on which a node has a storage, a mount or another device, so that their removal does harm."""
     luns = {wwid for wwid, expected in examined.expectations.items() if expected.storages and expected.on(facts.node)}
     for disk in facts.disks or ():
         if disk.wwid and (disk.holders or disk.mounts):

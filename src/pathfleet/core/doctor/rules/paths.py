@@ -24,7 +24,8 @@ _RAISE_LIMIT = (
 
 
 def _matches(node: str, what: str, paths: Mapping[str, Sequence[str]]) -> Iterator[Match]:
-    """Yield a match for each WWID with paths. All have the same evidence, which a node publishes only once."""
+    """Yield a match for each LUN that has faulty `paths`, which are given by WWID. `what` names their fault."""
+    # all matches get the same evidence, so that the node publishes it only once
     common = f"{what}: {listed(path for wwid in paths for path in paths[wwid])}"
     seen = f"{common} on {shortened(node, 100)}"
     return (
@@ -118,6 +119,7 @@ def path_limit_below_map(examined: Examined) -> Iterator[Match]:
             for map_ in facts.maps or ()
         }
         limits = {map_.wwid: map_limit for map_ in facts.maps or () for _, _, map_limit in map_.lower_limits}
+        # the remedy gets its number only for a few LUNs, because a match with names takes room in the node's report
         for match in _matches(node, "max_sectors_kb is below that of the map", paths):
             yield replace(match, names={"LIMIT": str(limits[match.subject])}) if len(limits) <= _MOST_LIMITS else match
 

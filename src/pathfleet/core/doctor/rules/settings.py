@@ -112,6 +112,7 @@ def _outranked_defaults(facts: NodeFacts) -> Iterator[str]:
         default = "defaults", keyword
         wanted = local.get(default)
         is_set_elsewhere = any(key[-1] == keyword and key != default for key in written)
+        # skip a line that multipathd has not loaded, or that a written section outranks instead of a built-in entry
         if wanted is None or wanted != loaded.get(default) or is_set_elsewhere:
             continue
         used = {values.get(keyword, wanted) for values, wwids in facts.settings if not luns.isdisjoint(wwids)}
@@ -140,13 +141,13 @@ def recheck_wwid_off(examined: Examined) -> Iterator[Match]:
 
 
 def _sections_without_recheck(facts: NodeFacts) -> Iterator[str]:
-    """Yield for each SCSI map the section that surely turns `recheck_wwid` off."""
+    """Yield for each SCSI map the name of the section that sets `recheck_wwid no` for it, such as `defaults`."""
     if facts.effective is None or _RECHECK not in facts.effective:
-        return  # a release prints the keyword if it has it, also as a backport
+        return  # multipathd prints each keyword that it supports, so this release may lack the setting
     resolver = Resolver(of_node(facts.effective, (file.text for file in facts.files)))
     models = {disk.map: Model(disk.vendor, disk.product) for disk in facts.disks or ()}
     for map_ in facts.maps or ():
         if any(name.startswith("sd") for name in map_.slaves):
             choice = resolver.choose(map_.wwid, models.get(map_.wwid, Model()), _RECHECK)
-            if choice.key and choice.value == "no" and choice.is_sure:
+            if choice.key and choice.value == "no" and choice.is_sure:  # sure: no rival setting may win
                 yield choice.key[0]

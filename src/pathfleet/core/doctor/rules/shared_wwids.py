@@ -56,7 +56,7 @@ def duplicate_wwid(examined: Examined) -> Iterator[Match]:
 
 
 def of_different_maps(examined: Examined) -> Iterator[Match]:
-    """Yield the LUNs of which nodes see several serial numbers, each with a size of its own."""
+    """Yield the WWIDs that seem to be two LUNs, because nodes see different serial numbers and different sizes."""
     identities = examined.answers(examination.IDENTITY, differing=True)
     if not identities:
         return
@@ -65,7 +65,7 @@ def of_different_maps(examined: Examined) -> Iterator[Match]:
         sizes = [{map_.size for map_ in maps if map_.node in nodes} for nodes in nodes_by_identity.values()]
         is_growing = any(len(serial_sizes) > 1 for serial_sizes in sizes)
         if is_growing or len(set().union(*sizes)) < 2:
-            continue
+            continue  # one serial number with two sizes is a LUN that grows, and one size for all proves nothing
         if any(_is_of_controller(identity, nodes[0], examined) for identity, nodes in nodes_by_identity.items()):
             continue
         seen = (
@@ -76,7 +76,7 @@ def of_different_maps(examined: Examined) -> Iterator[Match]:
 
 
 def _is_of_controller(identity: str, node: str, examined: Examined) -> bool:
-    """Return whether several LUNs of a node share an identity, which is then that of a controller."""
+    """Return whether several LUNs of a node share an identity. It is then a controller's, and shows no duplicate."""
     published = examination.values_in(examined.results[node].traits[examination.IDENTITY])
     return any(value == identity and len(luns) > 1 for value, luns in published)
 
@@ -113,7 +113,7 @@ def _of_different_models(examined: Examined) -> Iterator[Match]:
 
 
 def _of_different_arrays(examined: Examined) -> Iterator[Match]:
-    """Yield the LUNs for which nodes publish different identities, and arrays of different models."""
+    """Yield the WWIDs that must be two LUNs, because their identities and the models of their arrays differ."""
     for match in _differing_identities(examined):
         columns = (examined.columns[node] for node in match.nodes if node in examined.columns)
         arrays = {column.array_of(match.subject) or "" for column in columns}
@@ -157,7 +157,7 @@ def serial_differs(examined: Examined) -> Iterator[Match]:
 
 
 def _with_several_serials(facts: NodeFacts) -> dict[str, list[list[Disk]]]:
-    """Return the LUNs with several serial numbers, with the disks of each. One that LUNs share is a controller's."""
+    """Return the LUNs whose disks report several serial numbers, each with its disks grouped by serial number."""
     if has_serial_by_controller(facts):
         return {}
     luns_by_serial = defaultdict[str, dict[str, list[Disk]]](dict)
@@ -167,6 +167,6 @@ def _with_several_serials(facts: NodeFacts) -> dict[str, list[list[Disk]]]:
     own = defaultdict[str, list[list[Disk]]](list)
     for luns in luns_by_serial.values():
         wwid, *others = luns
-        if not others:
+        if not others:  # a serial number that several LUNs share is that of a controller
             own[wwid].append(luns[wwid])
     return {wwid: by_serial for wwid, by_serial in own.items() if len(by_serial) > 1}

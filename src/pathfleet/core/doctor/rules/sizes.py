@@ -28,15 +28,15 @@ _RESIZE = (
     without_agent=_RESIZE,
 )
 def size_differs(examined: Examined) -> Iterator[Match]:
-    duplicates = {match.subject for match in of_different_maps(examined)}
+    duplicates = {match.subject for match in of_different_maps(examined)}  # two LUNs, which `duplicate-wwid` reports
     for wwid, maps in by_lun(map_ for map_ in examined.disputed_maps() if map_.size is not None).items():
         sizes: dict[int, list[str]] = {}
         for map_ in maps:
             sizes.setdefault(map_.size or 0, []).append(map_.node)
         if len(sizes) > 1 and wwid not in duplicates:
             seen = "; ".join(f"{size} bytes on {listed(nodes)}" for size, nodes in sorted(sizes.items()))
-            common = taken(sizes)
-            yield of_lun(wwid, [map_ for map_ in maps if map_.size != common], seen)
+            majority_size = taken(sizes)
+            yield of_lun(wwid, [map_ for map_ in maps if map_.size != majority_size], seen)
 
 
 @rule(

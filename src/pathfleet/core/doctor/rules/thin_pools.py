@@ -93,11 +93,11 @@ def thin_pool_on_queueing_map(examined: Examined) -> Iterator[Match]:
     for column, pool in pools_on(examined.columns.values()):
         release = release_on(column)
         if release is None or release < ASKS_POOLS_SINCE or column.node not in examined.results:
-            continue
+            continue  # an older multipathd does not query pools, and so cannot block on one
         settings = values_in(examined.results[column.node].traits.get(SETTINGS, ""))
         queueing = {lun for text, luns in settings if _QUEUES.search(text) for lun in luns}
         for wwid in pool.luns:
-            if mark(wwid) in queueing:
+            if mark(wwid) in queueing:  # nodes publish LUNs as marks, which are short hashes of WWIDs
                 seen = f"its map queues I/O under the {described(pool)} on {column.node}"
                 yield Match("lun", wwid, seen, (column.node,))
 

@@ -106,7 +106,7 @@ def _etcd_reports(examined: Examined) -> dict[str, etcd.Troubles]:
 def etcd_member_down(examined: Examined) -> Iterator[Match]:
     reports = _etcd_reports(examined).values()
     failed = {name: report for report in reports for name, state in report.members.items() if state in _FAILURES}
-    is_own_etcd = any(report.is_own for report in reports)
+    is_own_etcd = any(report.is_own for report in reports)  # the usual remedy needs an etcd that pathfleet set up
     for name, report in sorted(failed.items()):
         member = shortened(name, 100)
         detail = spare(max(report.voters - len(failed), 0), report.voters)

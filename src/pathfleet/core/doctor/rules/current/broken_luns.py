@@ -66,7 +66,7 @@ def _lun_rule(
     def find(examined: Examined) -> Iterator[Match]:
         """Yield each match with the most specific remedy that holds for all its cells."""
         for match in _matches(code, severity, examined):
-            if all(cell.left_out for cell in match.broken):
+            if all(cell.left_out for cell in match.broken):  # their nodes have not logged in since the boot
                 yield match.with_wording(remedy=_login_remedy(match.broken), action="start multipathd, and log in")
             elif PATHS in groups and _are_returning(match.broken, examined):
                 yield match.with_wording(remedy=_RETURNING, action="wait: the paths are coming back")
@@ -74,6 +74,7 @@ def _lun_rule(
                 retire = if_gone(((cell.wwid, cell.node) for cell in match.broken), examined)
                 yield match.with_wording(steps=(step(remedy), *retire))
             elif all(cell.faults for cell in match.broken) and not _needs_allowlist(match.broken, examined):
+                # the nodes report which of their settings keep the disks from getting a map
                 yield match.with_wording(steps=_map_remedy(match.broken))
             else:
                 yield match
@@ -99,11 +100,13 @@ def _matches(code: str, severity: Severity, examined: Examined) -> Iterator[Matc
 
 
 def _covered(mute: Mute, cells: Sequence[Broken], severity: Severity, examined: Examined) -> list[Broken]:
-    """Return the cells that a mute covers. An acknowledged warning covers none that has become an error."""
+    """Return the cells that a mute covers, without those that have become worse since they were acknowledged."""
     own = [cell for cell in cells if mute.covers_lun(cell.wwid, cell.node, has_paths=cell.has_paths, paths=cell.paths)]
     if mute.accepted != "warning":
+        # an acknowledged outage covers only the guests that it affected at that time
         worse = {node: luns_of_further_guests(mute, node, examined.columns) for node in {cell.node for cell in own}}
         return [cell for cell in own if cell.wwid not in worse[cell.node]]
+    # it was acknowledged as a warning, so it covers nothing that has become an error
     if severity == "error" and examined.is_error("outage", ((cell.node, [cell.wwid]) for cell in own)):
         return []
     return [cell for cell in own if not _is_suspended_in_use(cell, examined)]
@@ -155,7 +158,7 @@ def _are_returning(cells: Sequence[Broken], examined: Examined) -> bool:
 
 
 def _returning_luns(column: Column | None) -> set[str]:
-    """Return the LUNs of a node that have a returning path over a connection that is up, and none to another LUN."""
+    """Return the LUNs of a node that are about to get a path back, over a connection that is up again."""
     if column is None:
         return set()
     report = column.published.fabric
@@ -166,6 +169,7 @@ def _returning_luns(column: Column | None) -> set[str]:
     for path_states, luns in path_patterns_of(report, column.counted_by(report) or ()):
         if (RETURNING, UP) in zip(path_states, connection_states, strict=True):
             returning.update(luns)
+    # `misled`: the map has a path to another LUN, so to wait is the wrong advice
     return {wwid for wwid in returning if mark(wwid) not in column.misled}
 
 
@@ -282,7 +286,10 @@ luns_failed: Rule = _lun_rule(
 
 
 def _if_configured(examined: Examined, match: Match) -> Match:
-    """Return missing LUNs without the offer to accept them if a file expects one, because that cannot be forgotten."""
+    """Give missing LUNs that storage.cfg or multipath.cfg expects a remedy that changes these files.
+
+    The usual remedy offers to accept their absence, which does not work while a file expects them.
+    """
     expecting_files = set[str]()
     for node, wwid in match.places():
         expected = examined.expectations.get(wwid)
@@ -291,14 +298,14 @@ def _if_configured(examined: Examined, match: Match) -> Match:
     if not expecting_files or examined.is_audit or match.wording.remedy:
         return match
     if restrictions := _restriction_steps(examined, match):
-        expecting_files.discard("storage.cfg")
+        expecting_files.discard("storage.cfg")  # these steps have the commands that change it
     change = f"If a node does not need the LUN, leave it out of `nodes` in {' and '.join(sorted(expecting_files))}."
     first = step(f"{_FIND_LUN} {change}" if expecting_files else _FIND_LUN)
     return match.with_wording(steps=(first, *restrictions, *_entry_steps(examined, match), *match.wording.steps[1:]))
 
 
 def _entry_steps(examined: Examined, match: Match) -> Steps:
-    """Return the step for LUNs that nodes never had, and that only an entry without `nodes` expects there."""
+    """Return the steps that narrow the allowlist, if an entry without `nodes` expects a LUN where it never was."""
     places = match.places()
     never_had = (examined.expectations.get(wwid) for node, wwid in places if wwid not in examined.columns[node].had)
     if not any(expected and expected.everywhere and not expected.storages for expected in never_had):
@@ -326,7 +333,7 @@ def _obstacles(examined: Examined) -> Iterator[_Obstacle]:
 
 
 def _if_prevented(examined: Examined, match: Match) -> Match:
-    """Return missing LUNs with the step on their node, if something there keeps a map away."""
+    """Give missing LUNs the remedy of another rule, if that finds a reason on the node why their disks get no map."""
     missing = set(match.places())
     obstacles = [obstacle for obstacle in _obstacles(examined) if obstacle.cells & missing]
     if not obstacles:
@@ -375,6 +382,7 @@ def _restriction_steps(examined: Examined, match: Match) -> Steps:
     """Return the step that takes storages from the nodes that lack their LUNs, if there is a command for it."""
     places = [(node, wwid) for node, wwid in match.places() if wwid in examined.expectations]
     names = in_order({name for node, wwid in places for name in _storages_of(node, wwid, examined)})
+    # a command sets all nodes of a storage, so it must also leave out those of `storage-not-mapped`
     places += ((cell.node, cell.wwid) for cell in examined.broken if cell.code == NOT_MAPPED)
     commands = (_restriction(name, places, examined) for name in names[:_COMMANDS_SHOWN])
     text = " and ".join(filter(None, commands))
@@ -388,10 +396,10 @@ def _storages_of(node: str, wwid: str, examined: Examined) -> list[str]:
 
 
 def _restriction(name: str, unmapped: Sequence[tuple[str, str]], examined: Examined) -> str | None:
-    """Return the command that takes a storage from the nodes that lack its LUNs. A silent node keeps it."""
+    """Return the command that takes a storage from the nodes that lack its LUNs, None if no node would keep it."""
     storage = examined.storages.storages[name]
     lacking = {node for node, wwid in unmapped if name in examined.expectations[wwid].storages}
-    members = {*examined.columns, *examined.forgotten}
+    members = {*examined.columns, *examined.forgotten}  # a node that does not report keeps the storage
     keeping = members.intersection(storage.nodes or members) - lacking
     if not keeping:
         return None

@@ -75,7 +75,7 @@ def _why_overdue(window: MaintenanceWindow) -> str:
     """Return the reason why an expired window has not ended."""
     if window.missing:
         return window.progress
-    if window.was_down:
+    if window.was_down:  # the work is done, so only a wrong start time can keep the window open
         return "it was started while the clock was ahead"
     return window.no_outage
 

@@ -53,11 +53,13 @@ _REPAIRS = {
     without_agent="Check these LUNs on the node with `multipath -ll`.",
 )
 def last_report_failed(examined: Examined) -> Iterator[Match]:
+    """Yield the nodes in an unknown state that had lost LUNs before, so that their silence does not end the error."""
     for node, column in examined.columns.items():
         if not column.doubt:
             continue
         luns = sorted(lost_by_last_report(column) | _never_had(column, examined))
         explained = {disk.device for cause in examined.causes for disk in cause.disks if disk.node == node}
+        # disks that were in use without a map count too, unless a cause names them
         disks = sorted(_disconnected_disks(column) - explained)
         if not disks and not (luns and _was_error(column, luns, examined)):
             continue
@@ -72,10 +74,11 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
 
 
 def _was_error(column: Column, luns: list[str], examined: Examined) -> bool:
-    """Return whether the loss of LUNs was an error at the last report. Nothing can begin to use a lost LUN."""
+    """Return whether the loss of these LUNs was an error, and no mere warning, when the node last reported."""
     info = column.published.info
     if info is None or column.spoke_at is None:
         return True
+    # judge the node as if its last report were current; that still holds, since nothing can begin to use a lost LUN
     running = replace(column.published, info=replace(info, stopped=False))
     columns = {**examined.columns, column.node: judge(column.node, True, running, column.spoke_at)}
     return replace(examined, columns=columns).is_error("outage", [(column.node, luns)])
@@ -96,13 +99,13 @@ def _harms_users(column: Column, lost: Iterable[str], examined: Examined) -> boo
     if _has_shut_down(column):
         return False
     unexpected = set(lost) - _acknowledged(column.node, examined)
-    if (report.cut or report.unseen) and not column.broken_daemon:
+    if (report.cut or report.unseen) and not column.broken_daemon:  # the list is incomplete, so any map may be in use
         return not unexpected.isdisjoint(column.maps)
     return any(user.luns & unexpected for user in examined.last_users[column.node].users)
 
 
 def _has_shut_down(column: Column) -> bool:
-    """Return whether a node lost connections just before its agent announced its stop."""
+    """Return whether a node seems to have shut down: it lost connections just before its agent announced its stop."""
     info, report = column.published.info, column.published.fabric
     if info is None or report is None or not info.stopped:
         return False
@@ -111,12 +114,13 @@ def _has_shut_down(column: Column) -> bool:
 
 
 def _acknowledged(node: str, examined: Examined) -> set[str]:
-    """Return the LUNs whose outage on a node was acknowledged."""
+    """Return the LUNs whose outage on a node an admin has acknowledged, and which have no further guest since."""
     luns = set[str]()
     for mute in examined.mutes:
         if mute.accepted != "error" or not is_of_luns(mute.code):
             continue
         for wwid in mute.places.get(node, frozenset()) - luns_of_further_guests(mute, node, examined.columns):
+            # the mute of a cause covers no LUN that still had a path when the cause was acknowledged
             if mute.code not in OF_CAUSES or mute.covers_outage({node: frozenset([wwid])}):
                 luns.add(wwid)
     return luns
@@ -205,7 +209,7 @@ def _disappeared(column: Column) -> set[str]:
         if was_read and not column.proxmox_reports:
             gone.update(source.had)
         else:
-            # without multipathd, `had` has all maps; the lost ones are those that were last read earlier
+            # without a current reading, `had` has all maps; the lost ones were last seen before the others
             last_read = max((map_.since or 0 for map_ in source.had.values()), default=0)
             gone.update(wwid for wwid, map_ in source.had.items() if map_.since and map_.since < last_read)
     return {wwid for wwid in gone if wwid not in column.maps}
@@ -286,6 +290,7 @@ def _never_had(column: Column, examined: Examined) -> set[str]:
     absent = {wwid: expectations[wwid] for wwid in never_seen if expectations[wwid].is_declared_on(column.node)}
     if not absent or column.spoke_at is None:
         return set()
+    # compare the states by the last report at its own time with the states now
     column_when_fresh = judge(column.node, True, column.published, column.spoke_at)
     then = cells(column_when_fresh, absent)
     now = cells(column, absent)

@@ -45,7 +45,7 @@ def _cause_rule(
                 cause.nodes,
                 mute=_mute_for(cause, code, examined),
                 severity=cause.severity,
-                is_advice=bool(cause.losses) and cause.severity == "info",
+                is_advice=bool(cause.losses) and cause.severity == "info",  # only a flapping component has `losses`
                 cause=cause,
                 wording=Wording(steps=_remedy(cause, examined, may_retire=may_retire)),
             )
@@ -80,7 +80,7 @@ def _mute_for(cause: CauseEntry, code: str, examined: Examined) -> Mute | None:
 def _remedy(cause: CauseEntry, examined: Examined, *, may_retire: bool) -> Steps:
     """Return the repair of a cause. If its LUNs may be gone for good, the steps to retire them follow."""
     repair = verbatim(cause.remedy)
-    if cause.reason:  # the LUNs still exist
+    if cause.reason:  # a logged event explains the cause, so the LUNs still exist
         return (repair,)
     if may_retire or may_be_deleted(cause, examined):
         return (repair, *if_gone(_cells_without_path(cause), examined), *if_active_standby(cause, examined))

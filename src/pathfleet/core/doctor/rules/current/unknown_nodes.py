@@ -85,7 +85,10 @@ def daemon_not_running(examined: Examined) -> Iterator[Match]:
 
 
 def _never_started(examined: Examined, node: str) -> bool:
-    """Return whether `luns-without-map` names the unit of multipathd, and no LUN is unknown for its absence."""
+    """Return whether a stopped multipathd needs no row of its own, because `luns-without-map` names its disabled unit.
+
+    It still needs one if the state of LUNs is unknown without multipathd, which is the cause `daemon:NODE`.
+    """
     cells = (cell for cell in examined.broken if cell.node == node)
     is_unit_off = any(fault.code == UNIT_OFF for cell in cells for fault in cell.faults)
     return is_unit_off and all(cause.id != f"daemon:{node}" for cause in examined.causes)
@@ -178,7 +181,7 @@ def node_not_reporting(examined: Examined) -> Iterator[Match]:
 def report_stale(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         if not column.online or column.is_unheard or column.is_misjudged:
-            continue
+            continue  # other rules report an offline node, a failed store, and the reader's wrong clock
         if column.broken_daemon:  # while multipathd hangs, the last maps grow old although the agent reports
             continue
         now = examined.captured.get(node, examined.now)
@@ -202,6 +205,7 @@ def report_stale(examined: Examined) -> Iterator[Match]:
     without_agent=CAPTURE_AGAIN,
 )
 def node_unknown(examined: Examined) -> Iterator[Match]:
+    """Yield the nodes whose LUNs are unknown, wholly or in part, for a reason that no more specific rule reports."""
     specific_rules = (daemon_not_running, daemon_cannot_tell, node_not_reporting, report_stale)
     explained_nodes = {match.subject for specific in specific_rules for match in specific.find(examined)}
     for node, column in examined.columns.items():
@@ -209,7 +213,7 @@ def node_unknown(examined: Examined) -> Iterator[Match]:
             is_due_to_store = column.is_unheard and examined.is_store_lost
             if node not in explained_nodes and not column.is_misjudged and not is_due_to_store:
                 yield on_node(node, column.doubt)
-        elif column.gap and not column.proxmox_reports:
+        elif column.gap and not column.proxmox_reports:  # the agent's report may lack some LUNs
             yield on_node(node, column.gap)
 
 
