@@ -80,7 +80,7 @@ class Consent:
         shown = self._confirmed
         if shown is None and plan.question and not self.yes:
             shown = self.plan  # the first plan asked nothing, so this question is unanswered
-        if shown and (news := plan.beyond(shown)):
+        if shown and (news := plan.beyond(shown)):  # what the second plan has that the person did not see
             raise PlanChanged(plan, news)
 
     def refuse_dangers(self, plan: ChangePlan) -> None:

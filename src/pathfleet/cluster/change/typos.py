@@ -16,7 +16,10 @@ async def note_removal(store: Store, kind: str, name: str) -> None:
 
 
 async def hint_for_gone(store: Store, kind: str, name: str, known: Collection[str]) -> str:
-    """Return the hint for an object to remove that does not exist. Raises NotFound for a likely typo, StoreError."""
+    """Return a similar name for the message that an object to remove does not exist, or an empty text.
+
+    Raises NotFound for a likely typo, so that a script does not take the meant object for removed; StoreError.
+    """
     if _key(kind, name) in await record.removed_objects(store):
         return ""  # it was removed before, so this is a repeat
     if meant := typed_names.misspelled(name, known):

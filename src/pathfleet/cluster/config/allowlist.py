@@ -75,7 +75,10 @@ async def plan_addition(
 async def check_seen(
     store: Store, ask: Ask, added: Mapping[str, Mapping[str, str]], warn: Callable[[str], None]
 ) -> dict[str, str]:
-    """Warn of new LUNs that only some nodes see. Return one danger for all that no node sees, by the first WWID."""
+    """Check that nodes see the LUNs which a loaded file adds, and warn of those that only some nodes see.
+
+    The LUNs that no node sees may be misspelled. They share one danger, which is returned under the first WWID.
+    """
     if not added:
         return {}
     seen = await lun_list.seen(store, ask)
@@ -121,7 +124,10 @@ def _unseen_text(seen: LunsSeen, name: str) -> str:
 
 
 def _nodes_property(seen: LunsSeen, having: list[str]) -> tuple[str | None, str | None]:
-    """Return the value of `nodes` for the LUN, or None to leave it unset, with a note for the admin."""
+    """Return the `nodes` that limit a new entry to the nodes `having` its LUN, and a note for the admin.
+
+    The value is None if all nodes see the LUN, or if a node did not respond and so may see it too.
+    """
     if seen.silent:
         node, why = next(iter(seen.silent.items()))
         others = f" ({len(seen.silent) - 1} more did not respond)" if len(seen.silent) > 1 else ""

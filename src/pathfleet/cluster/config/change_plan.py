@@ -41,12 +41,15 @@ class Harm(Struct, frozen=True):
 def decide(
     plan: Plan, review: Review, harm: Harm, renames: Collection[Rename], warnings: Collection[str]
 ) -> ChangePlan:
-    """Return the plan for the consent. The maps in `renames` get new names. `warnings` can include dangers."""
+    """Return the plan that the admin must consent to: its sentences, its dangers and its question, if any.
+
+    The maps in `renames` get new names. Those `warnings` that repeat a danger are dropped.
+    """
     if not plan.changes and not renames and not plan.notes:
         return ChangePlan(no_change=plan.no_change or _why_no_change(review))
     dangers = (*plan.dangers, *harm.dangers, *review.dangers_on_nodes, *guests_losing_names(renames))
     objections = {*dangers, *harm.unchecked}
-    notes = plan.notes.plan if plan.notes else ChangePlan()
+    notes = plan.notes.plan if plan.notes else ChangePlan()  # a loaded file can also rename SAN parts
     question = None
     if renames:
         question = "Write this and rename the maps?" if plan.changes else "Rename these maps?"
@@ -68,7 +71,7 @@ def decide(
 
 
 def _losses(review: Review) -> Iterator[str]:
-    """Yield the other reasons to ask that only a warning shows."""
+    """Yield the hidden maps and replaced values as reasons, so that a consent does not cover later ones."""
     yield from (f"it hides map {name}" for hidden in review.hidden for name in hidden.maps.values())
     yield from (f"it replaces {value.keyword} {value.before}" for value in review.replaced)
 
@@ -101,7 +104,7 @@ def _must_ask(plan: Plan, review: Review) -> bool:
 
 
 def renaming(renames: Collection[Rename]) -> Iterator[str]:
-    """Yield a sentence for each new name, with the nodes that have the same users."""
+    """Yield a sentence of the plan for each rename. Nodes on which the map has the same users share one."""
     nodes_by_rename: dict[tuple[str, str, tuple[str, ...]], list[str]] = {}
     for rename in renames:
         nodes_by_rename.setdefault((rename.before, rename.after, rename.used_by), []).append(rename.node)

@@ -98,7 +98,10 @@ async def plan_files(store: Store, before: Current, files: Files, *, digest: str
 
 
 async def _examined(store: Store, before: Current, after: Current, *, strict: bool = False) -> Plan:
-    """Return the plan from `before` to `after`, with its warnings and dangers. `strict` is as for `examined`."""
+    """Return the plan from `before` to `after`, with its warnings and dangers.
+
+    With `strict`, an error in the overrides raises BadOverrides. Otherwise it is a warning.
+    """
     await namespaces.refuse_properties(store, before.configuration, after.configuration)
     planned = await asyncio.to_thread(examined, before, after, await published(store), strict=strict)
     return replace(planned, dangers=await dangers_of(store, before, after))
@@ -145,7 +148,10 @@ async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:
 
 
 async def dangers_of(store: Store, before: Current, after: Current, kept: Collection[str] = ()) -> tuple[str, ...]:
-    """Return the harm of the entries that a change removes or adds. The maps of `kept` stay. Raises StoreError."""
+    """Return the dangers of a new allowlist: a storage loses its LUN, or the disk of a plug-in gets an entry.
+
+    The LUNs in `kept` have maps without an entry, so their removal is harmless. Raises StoreError.
+    """
     from pathfleet.cluster.view import live  # noqa: PLC0415 - commands that only read the files need no view
 
     dangers = await storages_losing_luns(store, before, after, kept)

@@ -190,7 +190,7 @@ def _row_by_executor(
 
 
 async def _changed_at(store: Store) -> int:
-    """Return the time of the last recorded change (epoch seconds), 0 without one."""
+    """Return when pathfleet last changed the files (epoch seconds), or 0. An older report predates that change."""
     try:
         changes = (await record.settled(store)).changes
     except Malformed:
@@ -222,11 +222,14 @@ def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now:
 
 
 def _pending_if_outdated(row: NodeDrift, change_age: int) -> NodeDrift:
-    """Return a node as pending if its report precedes the last change, unless multipathd has the new values."""
+    """Return a node as pending if Proxmox VE has not reported there since the change, `change_age` seconds ago.
+
+    Such a report has no digest, so only its age shows which configuration it is about.
+    """
     if row.state in (Standing.PENDING, Standing.UNKNOWN) or (row.age or 0) <= change_age:
         return row
-    if row.differences == [] and row.error is None:  # pvestatd repeats an unchanged report only once a minute
-        return row
+    if row.differences == [] and row.error is None:
+        return row  # multipathd has the new values; pvestatd repeats an unchanged report only once a minute
     return replace(row, state=Standing.PENDING, error=None, reason=_NOT_SINCE)
 
 
@@ -240,7 +243,7 @@ def _state(report: Applied, digest: str | None) -> Standing:
 
 
 def _doubt(member: Member, age: int, writer: str) -> str | None:
-    """Return why a node's report does not count, None if it does. `writer` names the program that writes it."""
+    """Return why a node's report may not show its present state, None if it does. `writer` is its program."""
     if member.online is None:
         return "it is unknown whether the node is online: the cluster store has no quorum, or does not respond"
     if not member.online:
@@ -277,6 +280,6 @@ def _with_differences(row: NodeDrift, compared: _Compared | str) -> NodeDrift:
     kept_aliases = {(f"multipath {kept.wwid}", "alias") for kept in row.kept}  # the row lists these already
     differences = [value for value in differences if (value.section, value.keyword) not in kept_aliases]
     has_unused_setting = any(setting.is_total for setting in outranked or ())
-    is_proven = has_unused_setting or any(value.proven for value in differences)
-    state = Standing.DRIFTED if is_proven and row.state is Standing.APPLIED else row.state
+    has_certain_drift = has_unused_setting or any(value.proven for value in differences)
+    state = Standing.DRIFTED if has_certain_drift and row.state is Standing.APPLIED else row.state
     return replace(row, state=state, differences=differences, outranked=outranked)

@@ -26,9 +26,10 @@ from pathfleet.store import Store
 
 
 async def needs_consent(store: Store, node: str, setup: Setup, planned: Files, edited: Files) -> bool:
-    """Return whether a command would refuse an edit, or ask, because of what it does on one node.
+    """Return whether a node must hold back an edit by another program, because a command would refuse it or ask.
 
-    A bad time is no reason, because a node waits itself while an apply would do harm. Raises StoreError.
+    `planned` are the files without the edit. Open maintenance windows and failed paths do not count, because a node
+    waits itself while an apply would do harm. Raises StoreError.
     """
     # build the plan that a command would have shown, from the setup and the report of this node alone
     after = Current().with_files(edited)
@@ -46,9 +47,9 @@ async def needs_consent(store: Store, node: str, setup: Setup, planned: Files, e
 
 
 async def accept(store: Store, nodes: Nodes, planned: Files, edited: Files, consent: Consent) -> bool:
-    """Let all nodes apply an edit, with consent. Return whether they do.
+    """Show the effects of an edit that nodes hold back, and with consent record it as planned, so they apply it.
 
-    Raises Conflict, Lost, and what `Consent.allows` and `preview` do.
+    Returns whether it was accepted. Raises Conflict, Lost, and what `Consent.allows` and `preview` do.
     """
 
     async def plan_it() -> ChangePlan:

@@ -112,26 +112,28 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
     file = await store.read(renames.FILE)
     confirmed = renames.decode(file.content if file else None)
     writer = writer_of(plan)
-    unable = await writer.unable_nodes(store)
+    unable = await writer.unable_nodes(store)  # nodes with an old Proxmox VE will not apply the change
     able = typed_names.in_order({*(await store.members()).nodes} - {*unable})
     setups, errors = await ask(nodes, able, tasks.ReadSetup())
     by_node = await asyncio.to_thread(writer.effects, setups, confirmed, naming)
     nodes_by_lun = _nodes_by_lun(setups)
     _refuse_taken_aliases(by_node, nodes_by_lun)
-    estimated = await _estimated_effects(store, plan, errors) if errors else {}
+    estimated = await _estimated_effects(store, plan, errors) if errors else {}  # for the nodes without a reply
     renaming = by_node if writer.can_keep_names else by_node | estimated  # Proxmox VE renames on silent nodes too
     renamed = await map_users.of_renamed(store, nodes, {node: there.renames for node, there in renaming.items()})
     hidden = _hidden(setups, by_node)
     view = await live.look(store)
     harm = await map_users.harm(store, nodes, _losing_all_paths(hidden), by_node, estimated, columns=view.columns)
     bad_time = cautions_in(view.view) if plan.changes or renamed else BadTime()
-    worded = await asyncio.to_thread(_with_lun_names, plan, setups, by_node, await lun_list.given_names(store))
+    effects_with_lun_names = await asyncio.to_thread(
+        _with_lun_names, plan, setups, by_node, await lun_list.given_names(store)
+    )
     replaced = await asyncio.to_thread(_replaced, plan, setups) if plan.is_first else ()
     unknown = {node: str(error) for node, error in errors.items()} | unable
     if plan.is_import:
         unknown |= {node: _NO_DAEMON for node, setup in setups.items() if setup.effective is None}
     review = Review(
-        effects=together(worded),
+        effects=together(effects_with_lun_names),
         renames=renamed,
         unknown=unknown,
         outranked=_outranked(by_node),
@@ -149,15 +151,15 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
 
 
 def _kept_by_local_files(setups: Mapping[str, Setup], by_node: Mapping[str, Effects]) -> frozenset[str]:
-    """Return the LUNs that have a map, which no node owes to the allowlist or loses by the change."""
+    """Return the LUNs whose maps exist through the nodes' own files, and so outlast the removal of their entry."""
     mapped = frozenset(wwid for setup in setups.values() for wwid in setup.names.maps)
-    owned = {wwid for setup in setups.values() for wwid in setup.owned}
+    owned = {wwid for setup in setups.values() for wwid in setup.owned}  # pathfleet allowed these
     hidden = {wwid for there in by_node.values() for wwid in there.hidden}
     return mapped - owned - hidden
 
 
 def _added_on_one_node(plan: Plan, nodes_by_lun: Mapping[str, set[str]]) -> dict[str, str]:
-    """Return the LUNs that join the allowlist although only one node has them, each with that node."""
+    """Return the new LUNs of the allowlist that only one node has, with that node, for a hint of the import."""
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys()
     return {wwid: min(nodes_by_lun[wwid]) for wwid in sorted(added) if len(nodes_by_lun.get(wwid, ())) == 1}
 
@@ -185,7 +187,10 @@ def _refuse_taken_aliases(by_node: Mapping[str, Effects], nodes_by_lun: Mapping[
 def _with_lun_names(
     plan: Plan, setups: Mapping[str, Setup], by_node: Mapping[str, Effects], lun_names: Mapping[str, str]
 ) -> dict[str, Effects]:
-    """Return the effects with the names that admins gave to LUNs. Sentences about the names of maps stay."""
+    """Return the effects with sentences that call each LUN by the name an admin gave it, not by that of its map.
+
+    The sentences about the names of maps stay as they are.
+    """
     relabeled = {}
     for node, setup in setups.items():
         maps = {wwid: lun_names.get(wwid, name) for wwid, name in setup.names.maps.items()}
@@ -201,7 +206,7 @@ def _with_lun_names(
 
 
 async def _nodes_with_outdated_initramfs(store: Store, plan: Plan, setups: Mapping[str, Setup]) -> tuple[str, ...]:
-    """Return the nodes whose `wwids` grows and is in their initramfs. No other file of a rollout is copied there."""
+    """Return the nodes that must rebuild their initramfs, because its copy of the `wwids` file lacks new LUNs."""
     if plan.before.content == plan.after.content:
         return ()
     growing = [
@@ -216,7 +221,7 @@ async def _nodes_with_outdated_initramfs(store: Store, plan: Plan, setups: Mappi
 
 
 def _hidden(setups: Mapping[str, Setup], by_node: Mapping[str, Effects]) -> tuple[HiddenOn, ...]:
-    """Return the hidden maps, together if they have the same cause and the same nodes."""
+    """Return the running maps that the change hides, grouped by cause and nodes, so that they share a warning."""
     nodes_by_map: dict[tuple[Hiding, str, str], list[str]] = {}
     for node, there in by_node.items():
         for wwid, cause in there.hidden.items():
@@ -245,7 +250,7 @@ def _replaced(plan: Plan, setups: Mapping[str, Setup]) -> tuple[ReplacedOn, ...]
 
 
 def _losing_all_paths(hidden: Collection[HiddenOn]) -> dict[str, dict[str, str]]:
-    """Return by node and WWID the names of the maps that may lose all paths."""
+    """Return by node and WWID the names of the maps that are hidden with all paths, whose users must be checked."""
     names: dict[str, dict[str, str]] = {}
     for maps in hidden:
         for node in maps.nodes if maps.cause.is_whole else ():
@@ -254,12 +259,16 @@ def _losing_all_paths(hidden: Collection[HiddenOn]) -> dict[str, dict[str, str]]
 
 
 async def _estimated_effects(store: Store, plan: Plan, silent: Collection[str]) -> dict[str, Effects]:
-    """Estimate the effects on nodes that do not respond, as if only the cluster allowed its LUNs there."""
+    """Estimate the effects on nodes that do not respond, because these also get the change.
+
+    The maps come from the node's last report. Its local files are unknown, so none is assumed to allow a LUN.
+    """
     values = await store.all_values()
     allowed = tuple(plan.before.configuration.wwids)
     setups = {}
     for node in silent:
         maps = _map_names(values.get(node, {}))
+        # WWIDs with these prefixes are those of NVMe namespaces, whose paths are no `sdX`
         scsi = Paths({wwid: _SCSI_DISKS for wwid in maps if not wwid.startswith(("eui.", "uuid.", "nvme."))})
         setups[node] = Setup(Seen(maps), listed=tuple(maps), owned=allowed, paths=(scsi,))
     return await asyncio.to_thread(writer_of(plan).effects, setups, {}, None)
@@ -283,10 +292,11 @@ def _nodes_by_lun(setups: Mapping[str, Setup]) -> dict[str, set[str]]:
 
 
 def _outranked(by_node: Mapping[str, Effects]) -> tuple[OutrankedOn, ...]:
-    """Return each outranked setting once for each cause, with the maps of all nodes."""
+    """Return the changed settings that some maps will not use because another section wins, merged over nodes."""
     by_cause: dict[Outranked, dict[str, Outranked]] = {}
     for node, there in by_node.items():
         for setting in there.outranked:
+            # the key omits what differs between nodes: the affected LUNs, and whether those are all
             by_cause.setdefault(replace(setting, luns=(), is_total=False), {})[node] = setting
     joined = []
     for cause, settings in by_cause.items():
@@ -297,7 +307,10 @@ def _outranked(by_node: Mapping[str, Effects]) -> tuple[OutrankedOn, ...]:
 
 
 def _changed_values(setups: Mapping[str, Setup], by_node: Mapping[str, Effects]) -> tuple[ValuesOn, ...]:
-    """Return the new values of maps, with the nodes that have the same. A node without multipathd has none."""
+    """Return the old and new values of maps, grouped by the nodes on which they are equal.
+
+    A node whose multipathd did not respond is left out, because its old values are unknown.
+    """
     nodes_by_values: dict[tuple[Difference, ...], list[str]] = {}
     for node, effects_there in by_node.items():
         if setups[node].effective is not None:

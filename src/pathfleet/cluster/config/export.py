@@ -24,14 +24,20 @@ from pathfleet.store.common.extras import values_with
 
 
 async def read(store: Store) -> tuple[Current, Notes]:
-    """Return all that the file describes. Raises Lost or Malformed instead of leaving out a part; StoreError."""
+    """Return the configuration files and the admins' notes, such as names, which an exported file describes.
+
+    Raises Lost or Malformed instead of leaving out a part; StoreError.
+    """
     await losses.refuse_lost(store, (*losses.CONFIGURATION, notes.FILE))
     file = await store.read(notes.FILE)
     return await config_files.read(store), notes.decode(file.content if file else None)
 
 
 async def read_to_export(store: Store) -> tuple[Current, Notes]:
-    """Return the same as `read`. Also raises Refused while a node holds back an edit, which may have cut a file."""
+    """Return the files and notes for an export, unless a node holds back an edit that another program made.
+
+    That raises Refused, because the edit may have cut a file, and the export would then lack settings.
+    """
     files, stored = await read(store)
     for node, value in sorted((await values_with(store, applied.KEY)).items()):
         with suppress(Malformed):  # an invalid report is a problem of its node
@@ -43,7 +49,7 @@ async def read_to_export(store: Store) -> tuple[Current, Notes]:
 
 
 def described(files: Current, stored: Notes) -> Description:
-    """Return all sections of the file."""
+    """Return the sections of an exported file: the notes, defaults, LUNs and custom text, without reservation keys."""
     return replace(
         described_notes.described(stored),
         defaults=without_key(files.defaults),

@@ -33,9 +33,10 @@ class Import(Struct, frozen=True):
 
 
 def with_policy(files: NodeFiles, printed: str) -> NodeFiles:
-    """Return the files, preceded by the `find_multipaths` in `printed`, the effective configuration of multipathd.
+    """Return a node's files with the `find_multipaths` that multipathd uses, so that an import keeps that value.
 
-    The files may not set it, and distributions have their own defaults.
+    `printed` is the effective configuration. The files may not set the value, and distributions have their own
+    defaults. It comes first, so a file can override it.
     """
     policy = effective.of_text(printed).get(("defaults", "find_multipaths"), properties.STRICT)
     if policy == properties.STRICT:
@@ -80,7 +81,10 @@ async def plan(
 async def _fitted_to_proxmox(
     store: Store, nodes: Nodes | None, merged: proposal.Proposal, current: Current
 ) -> proposal.Proposal:
-    """Return a proposal whose new entries Proxmox VE 9.3 expects only where their LUNs are."""
+    """Limit the new entries of an import to the nodes that have their LUNs, or leave them out.
+
+    Otherwise Proxmox VE 9.3 would expect each LUN on all nodes, and report it as missing.
+    """
     new = {wwid: values for wwid, values in merged.wwids.items() if wwid not in current.configuration.wwids}
     examined = (await live.look(store)).view.examined(time.time())
     setups: Mapping[str, Setup] = {}

@@ -69,7 +69,7 @@ async def plan(store: Store, ask: Ask, file: Description, *, digest: str | None 
 
 
 async def _undone_retirements(store: Store, before: Configuration, after: Configuration) -> dict[str, str]:
-    """Return a danger for each retired LUN that would get a map again, because the file may be older than that."""
+    """Return by WWID a danger for each retired LUN that the file allows again, as an old export would."""
     dangers = {}
     for wwid in after.wwids.keys() & await removed_objects(store):
         if wwid not in before.wwids:
@@ -155,7 +155,7 @@ def _diff(was: Description, becomes: Description) -> tuple[str, ...]:
 
 
 def _entries(described: Description) -> Iterator[tuple[str, ...]]:
-    """Yield all that a load can remove. A property or a name that gets another value is not removed."""
+    """Yield a key for each item of a description, without its value, to find out whether a load removes one."""
     yield from (("defaults", name) for name in described.defaults or ())
     for wwid, values in (described.luns or {}).items():
         yield "luns", wwid

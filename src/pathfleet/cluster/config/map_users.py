@@ -45,6 +45,7 @@ async def of_renamed(store: Store, nodes: Nodes, renamed: Mapping[str, Collectio
     for node, of_node in renamed.items():
         for kept in of_node:
             usage = usages[kept.wwid, kept.name]
+            # these guests have the old name in their configuration
             guests = tuple(reference.guest.title for reference in usage.configured if reference.guest.node == node)
             renames.append(Rename(node, kept.wwid, kept.name, kept.wanted, tuple(_on_node(usage, node)), guests))
     return tuple(renames)
@@ -153,7 +154,10 @@ async def _hidden_in_use(
 async def _usages(
     store: Store, nodes: Nodes, maps: Mapping[str, Mapping[str, str]], *, by_name: bool
 ) -> dict[tuple[str, str], Usage]:
-    """Return the users of maps by WWID and name. `by_name`: only guests that refer to the name count."""
+    """Return the users of `maps`, which has the names by node and WWID. The result is by WWID and name.
+
+    With `by_name`, a guest counts only if its configuration has the name of the map, which a rename would break.
+    """
     nodes_by_map: dict[tuple[str, str], list[str]] = {}
     for node, names in maps.items():
         for wwid, name in names.items():
@@ -175,7 +179,7 @@ async def _usages(
 
 
 class _Limited:
-    """Executors that are queried only about some LUNs."""
+    """A stand-in for `Nodes` that rejects queries about other LUNs than `wwids`, so that a large plan stays quick."""
 
     def __init__(self, nodes: Nodes, wwids: Sequence[str]) -> None:
         self._nodes = nodes

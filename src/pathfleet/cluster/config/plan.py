@@ -240,12 +240,12 @@ def encoded_overrides(overrides: str) -> bytes:
 
 
 def examined(before: Current, after: Current, known: Published, *, strict: bool = False) -> Plan:
-    """Return a change with its warnings. Raises BadRequest, ValueTooBig.
+    """Check a change of the files, and return its plan with all warnings that need no query of a node.
 
-    Errors in the overrides raise BadOverrides if `strict`, and are warnings otherwise.
+    Errors in the overrides raise BadOverrides if `strict`, and are warnings otherwise. Raises BadRequest, ValueTooBig.
     """
     for content in (after.content, after.overrides_content):
-        checked_content(content)
+        checked_content(content)  # raises if the file is too big for the store
     if after.content != before.content:
         after.refuse_unsupported(before)
     findings = check(after, known)
@@ -284,7 +284,7 @@ def _version_warnings(files: Current, configured: Configuration, known: Publishe
 
 
 def _backported(configured: Configuration, version: str | None) -> list[str]:
-    """Return the properties and values that a release has only as a backport."""
+    """Return the configured properties that are newer than a release, but that some builds of it have anyway."""
     names = set()
     for section in configured.defaults, *configured.wwids.values():
         for name, value in section.items():
@@ -354,7 +354,7 @@ def check(current: Current, known: Published) -> tuple[Diagnostic, ...]:
     )
     if any(finding.severity == "error" for finding in findings):
         return findings
-    rejections = current.rejections()
+    rejections = current.rejections()  # what multipathd would accept, but Proxmox VE does not
     return tuple(sorted((*findings, *rejections), key=lambda finding: finding.line)) if rejections else findings
 
 

@@ -52,7 +52,10 @@ def collected(progress: Progress) -> Iterator[None]:
 
 @contextmanager
 def step(what: str, rejections: tuple[type[Exception], ...], node: str | None = None) -> Iterator[Effect]:
-    """Count the body as one effect. After one of the `rejections`, it had none."""
+    """Record the body as one effect of the command, so that an error or interruption can show what has changed.
+
+    The errors in `rejections` prove that the body changed nothing. After any other, its effect stays unknown.
+    """
     current().effects.append(effect := Effect(what, node))
     try:
         yield effect

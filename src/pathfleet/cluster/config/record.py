@@ -43,7 +43,10 @@ async def read(store: Store) -> Record:
 
 
 async def settled(store: Store) -> Record:
-    """Return the record, whose last change is the one that left the current files. Raises Malformed, StoreError."""
+    """Return the record with an entry for the current files, even if another program or a killed writer left them.
+
+    Raises Malformed, StoreError.
+    """
     file = await store.read(record.FILE)
     for _ in range(_TRIES):
         earlier = file
@@ -187,7 +190,11 @@ async def _begin(store: Store, summary: str, after: Files | None = None) -> Chan
 
 
 async def _end(store: Store, edit: Callable[[Record, Files], Record], seconds: float = 0) -> None:
-    """End an entry. If the store fails, it stays "not finished", and the result of the work counts."""
+    """Save the result of a begun entry with `edit`, and try for up to `seconds`.
+
+    A failure of the store is only logged, because it must not hide the result of the work. The entry then stays "not
+    finished".
+    """
     try:
         await patiently(lambda: _change(store, edit), seconds)
     except (StoreError, Malformed) as error:

@@ -30,10 +30,11 @@ async def carry_out(
     no_canary: bool = False,
     naming: str | None = None,
 ) -> Changed:
-    """Find the effects of a plan, and write it with consent. `naming` is the LUN that the change names.
+    """Find the effects of a plan, and write it with consent.
 
-    `show` gets the preview before the question. `choose` returns the confirmed renames; without it, the consent
-    confirms all. Raises Lost, and what `Consent.allows`, `preview` and `Writer.write` do.
+    `naming` is a LUN whose map gets its configured alias, even if the plan does not change that. `show` gets the
+    preview before the question. `choose` returns the confirmed renames; without it, the consent confirms all. Raises
+    Lost, and what `Consent.allows`, `preview` and `Writer.write` do.
     """
     await losses.refuse_lost(store, losses.CONFIGURATION)
     writer = writer_of(plan)
@@ -44,7 +45,7 @@ async def carry_out(
         return renames_to_make(review)
 
     def renames_to_make(review: Review) -> Collection[Rename]:
-        if not writer.can_keep_names:
+        if not writer.can_keep_names:  # Proxmox VE renames the maps with or without a confirmation
             return review.renames
         staying = {*unconfirmed(review, confirmed)}
         return [rename for rename in review.renames if rename not in staying]

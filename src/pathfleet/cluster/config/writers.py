@@ -59,6 +59,7 @@ class Writer:
         added = allowed.wwids.keys() - plan.before.configuration.wwids.keys()
         by_node = {}
         for node, setup in setups.items():
+            # the new LUNs whose `nodes` leave this node out
             of_others = frozenset(wwid for wwid in added if not is_allowed(allowed, wwid, node))
             wanted = replace(after[setup.version], of_others=of_others)
             names = confirmed.get(node, {})
@@ -84,17 +85,19 @@ class Writer:
         Raises Conflict if a file has changed since the plan was made; StoreError.
         """
         before, after = self._plan.before.files, self._plan.after.files
-        is_one_file = before.content == after.content or before.overrides == after.overrides
-        # a single write cannot stop halfway, and the notes are one more write
-        is_atomic = before == after if self._plan.notes else is_one_file
+        changes_at_most_one_file = before.content == after.content or before.overrides == after.overrides
+        # A single write cannot stop halfway, and needs no entry of unfinished work. The notes of a loaded file, such
+        # as the names of SAN parts, are a write of their own. With them, a change is atomic only if no file changes.
+        is_atomic = before == after if self._plan.notes else changes_at_most_one_file
         async with self._then_notes(store, tracked(store, self._work, is_atomic=is_atomic)):
             await config_files.write(store, self._plan, no_canary=no_canary, confirmed=confirmed)
 
     @asynccontextmanager
     async def _then_notes(self, store: Store, work: AbstractAsyncContextManager[None]) -> AsyncIterator[None]:
-        """Run the body, which writes the files, and then write the notes of the plan, both within `work`.
+        """Run the body, which writes the files, and then save the names and other notes of a loaded file, if any.
 
-        Raises Conflict or Refused before the body if the notes cannot be written.
+        `work` tracks both as unfinished work. Raises Conflict or Refused before the body if the notes cannot be
+        written.
         """
         change = self._plan.notes
         if change is None:
@@ -127,7 +130,7 @@ class _ProxmoxWriter(Writer):
         }
 
     def implied_renames(self, renames: Collection[Rename], silent: Collection[str]) -> tuple[Rename, ...]:
-        """Return the renames on silent nodes, and those that follow from a change of `nodes` alone."""
+        """Return the renames that need no confirmation: on silent nodes, and those caused only by new `nodes`."""
         old, new = self._plan.before.luns().wwids, self._plan.after.luns().wwids
 
         def changes(wwid: str, name: str) -> bool:

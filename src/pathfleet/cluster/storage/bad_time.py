@@ -56,7 +56,7 @@ def _troubled_paths(view: View, only_wwid: str | None) -> Iterator[tuple[str, li
             if _lacks_paths(cell):
                 degraded_nodes.add(node)
                 degraded_luns.add(view.matrix.labels.get(wwid, wwid))
-            # each change names the nodes that are offline itself
+            # an offline node is no reason here, because the plan of each change names it anyway
             elif cell.state is State.UNKNOWN and view.online.get(node) is not False:
                 unknown_nodes.add(node)
     if degraded_nodes:
@@ -69,5 +69,6 @@ def _troubled_paths(view: View, only_wwid: str | None) -> Iterator[tuple[str, li
 
 
 def _lacks_paths(cell: Cell) -> bool:
+    """Return whether a LUN has lost some or all paths on a node, or a map that it had before."""
     # a LUN that was just allowed is missing too, but never had a map
     return cell.state in (State.DEGRADED, State.FAILED) or (cell.state is State.MISSING and cell.since is not None)

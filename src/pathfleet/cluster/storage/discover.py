@@ -114,7 +114,10 @@ def _order(lun: Found) -> tuple[object, ...]:
 
 
 async def _reexamine_stale_disks(view: live.Live, nodes: Nodes, scanned: Collection[str]) -> None:
-    """Examine the nodes that report stale disks. The array may present their LUN again, and no event tells that."""
+    """Let the nodes that report stale disks check them again, and wait for their reports.
+
+    The array may present such a LUN again, and no event of the kernel would end the finding.
+    """
     stale = []
     for node, column in view.columns.items():
         examination = column.published.examination
@@ -166,7 +169,10 @@ def _new_or_unused_luns(
 
 
 def _mapped_neighbor(lun: SeenLun, scan: Discovered) -> SeenLun:
-    """Return a LUN with a map behind the same SCSI target, or else the LUN. Only the arrays of maps have names."""
+    """Return the LUN under which to look up the name of the array of `lun`.
+
+    Only the arrays of maps have names, so this is a LUN with a map behind the same SCSI target, or else `lun`.
+    """
     if lun.hctl is None:
         return lun
     target = lun.hctl.rpartition(":")[0] + ":"

@@ -135,10 +135,10 @@ class _Records(Struct, frozen=True, dict=True):
     unread: tuple[str, ...] = ()
 
     def complete(self, usage: Usage) -> Usage:
-        """Return the replies of the nodes with the users that only the store has."""
+        """Add to the replies of the nodes the users that only the store shows: in last reports and configurations."""
         usage = replace(usage, lost=dict(self._users_of_lost_namespace(usage)), unread=self.unread)
         usage = self._with_last_seen(usage)
-        # only a node that is away is off; an overdue one may have booted without its agent
+        # a node that announced its shutdown counts as off only until it is overdue; it may then run without its agent
         away = {node for node, column in self.view.columns.items() if column.is_away}
         shut_down = tuple(node for node in usage.left_out if node in away)
         usage = replace(usage, needs=dict(self._needs(usage.target)), shut_down=shut_down)
@@ -147,13 +147,17 @@ class _Records(Struct, frozen=True, dict=True):
         return _without_users_of_kept_group(self._with_last_storages(usage))
 
     def _with_last_storages(self, usage: Usage) -> Usage:
-        """Add the shared storages that were last seen on a whole LUN, and their guests that `configured` lacks."""
+        """Add the storages that were last seen on the LUN, and their guests that were not found yet.
+
+        This protects their disks while no node can read the LUN. It applies only to a change of a whole LUN.
+        """
         target = usage.target
         if target.volume or target.map_name:
             return usage
         storages = self._last_storages(usage)
         if not storages:
             return usage
+        # the names by which the configuration of a guest can refer to these storages
         marks = Reported((), self.storages, storages).marks("", target.luns)
         known = {reference.guest.number for reference in usage.configured}
         guests = references(self.guests or Guests(), self.storages, lambda _: marks)
@@ -175,7 +179,7 @@ class _Records(Struct, frozen=True, dict=True):
         return storages
 
     def _needs(self, target: Target) -> Iterator[tuple[str, tuple[Need, ...]]]:
-        """Yield by node the needs of a whole LUN that no reply and no file of the cluster shows."""
+        """Yield by node what needs the LUN without having it open, such as a line in fstab or a stopped guest."""
         if target.volume or target.map_name:
             return
         evidence = UseEvidence(self.view.columns)  # without the notes: an array on demand can have static LUNs too
@@ -200,6 +204,7 @@ class _Records(Struct, frozen=True, dict=True):
         is_on_lun = not user.luns.isdisjoint(target.luns)
         if target.volume is None:
             return is_on_lun
+        # a volume that is being freed has the prefix DOOMED
         owner = owner_in(target.volume.partition("/")[2].removeprefix(DOOMED))
         if last_known.number_of(user) == str(owner):  # it may have got the disk after the report
             return True
@@ -260,6 +265,7 @@ class _Records(Struct, frozen=True, dict=True):
         wwid = target.luns[0]
         array_targets = _array_targets(self.view, wwid)
         luns = chain.from_iterable(reported_luns(self.view.columns.values()))
+        # the storages through which Proxmox VE reports the LUN
         providers = (name for lun in luns if lun.wwid == wwid for name in lun.storages)
         return replace(
             usage,
@@ -299,14 +305,17 @@ def _without_users_of_kept_group(usage: Usage) -> Usage:
 
 
 def _is_hidden_need(need: Need, target: Target) -> bool:
-    """Return whether the guard reports a need. The change itself checks the storages and settings of a LUN."""
-    if need.kind == "standby":  # a user on a node of the target is a refusal
-        return not target.includes(need.name)
+    """Return whether the plan must name a need of the LUN, because no other check of the change covers it.
+
+    The change itself checks the storages and settings of the LUN.
+    """
+    if need.kind == "standby":  # the LUN is in use on the node `need.name`
+        return not target.includes(need.name)  # on a node of the target, that use refuses the change anyway
     return need.kind in ("fstab", "stopped-guest", "ended-user", "former-user")
 
 
 def _array_targets(view: live.Live, wwid: str) -> set[str]:
-    """Return the IQNs and NQNs behind the paths of a LUN, as nodes reported them last."""
+    """Return the IQNs and NQNs behind the paths of a LUN, by which a guest's configuration can address it."""
     graph = view.fabric.graph(view.notes)
     groups = (group for group in (*graph.luns, *graph.last_luns) if wwid in group.luns)
     connections = (graph.connections[index] for group in groups for index in members(group.paths))
@@ -320,7 +329,10 @@ def _address_marks(use: MapUse, array_targets: set[str]) -> Iterator[Mark]:
 
 
 def _local_marks(node: str, uses: Mapping[str, MapUse]) -> Iterator[Mark]:
-    """Yield the volume groups and devices that stand for the LUN on one node. `uses` has the replies of all."""
+    """Yield the volume groups and device paths by which a guest on `node` can refer to the LUN.
+
+    `uses` has the replies of all nodes about the LUN.
+    """
     own = uses.get(node)
     # A node that can read the LUN reports its groups, and may have a local one with a name that only others report.
     # For any other node, the groups of all nodes count.

@@ -98,13 +98,14 @@ async def node_users(
 
 
 async def with_use(impact: Impact, san: Fabric, nodes: Nodes) -> Impact:
-    """Add to an impact what uses its LUNs now: first the disks without a map, then each LUN, then the errors.
+    """Add the current users of its LUNs to an impact, which predicts what happens if parts go offline.
 
-    `in_use` gets all lines, and `further_use` those that add to what the impact shows from reports.
+    `in_use` gets a line for the disks without a map, for each LUN, and for each error. `further_use` omits the lines
+    that tell nothing beyond the reports, which the impact shows already.
     """
     check = await node_users(impact, nodes, seconds=_LISTING_SECONDS)
     lines = list(san.use_without_maps(impact.components))
-    repeated = set()
+    redundant = set()
     for (node, wwid), users in check.users.items():
         line = f"{san.names.lun(wwid)} on {node}: {listed([f'{user.kind} {user.name}' for user in users])}"
         lines.append(line)
@@ -112,6 +113,6 @@ async def with_use(impact: Impact, san: Fabric, nodes: Nodes) -> Impact:
         has_program = any(user.kind == "process" and not is_machine(user) for user in users)  # no report has these
         has_only_idle_volumes = all(user.kind == "volume" for user in users)
         if has_only_idle_volumes or (is_reported and not has_program):
-            repeated.add(line)
+            redundant.add(line)
     lines += (f"cannot list all that uses them: {named(node, error)}" for node, error in check.errors.items())
-    return replace(impact, in_use=tuple(lines), further_use=tuple(line for line in lines if line not in repeated))
+    return replace(impact, in_use=tuple(lines), further_use=tuple(line for line in lines if line not in redundant))

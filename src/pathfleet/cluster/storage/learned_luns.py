@@ -19,12 +19,16 @@ _WAIT_SECONDS: Final = 10.0
 
 
 async def keep_storage_luns(store: Store, live: Live) -> None:
-    """Write the learned LUNs to the store whenever they differ from it, until cancelled. An error is logged once."""
+    """Keep saving which LUNs are below shared storages, so that their guests are known while a LUN is unreadable.
+
+    Runs until cancelled, and logs an error only once.
+    """
     logged = ""
     while True:
         await asyncio.sleep(_WAIT_SECONDS * random.uniform(1, 2))  # noqa: S311 - no secret
         files = live.files
         is_view_reliable = live.ready and not live.outage and not files.defect
+        # `storage_luns` is what the view has learned, and `stored_luns` what the store has
         if not is_view_reliable or files.storage_luns == files.stored_luns:
             continue
         try:

@@ -166,7 +166,7 @@ def _merged(
         reported = maps.get(node, _NOTHING)
         reply = disks.get(node, {})
         for wwid in reported.wwids.union(reply):
-            has_map = wwid in reported.wwids or (False if reported.all else None)
+            has_map = wwid in reported.wwids or (False if reported.all else None)  # None: the report is incomplete
             if own := reply.get(wwid):
                 there[wwid][node] = LunThere(has_map, own.names, own.holds)
                 disks_by_lun[wwid].append(own)

@@ -30,7 +30,10 @@ async def wwid_of(store: Store, name: str) -> str:
 
 
 async def spelled(store: Store, wwid: str) -> str:
-    """Return a WWID as the cluster spells it. Raises Refused for the name of a LUN, which is too easy to confuse."""
+    """Return a typed WWID as the cluster spells it, for the removal of a LUN from all nodes.
+
+    Raises Refused if the text is the name of a LUN, because names are too easy to confuse for that.
+    """
     known = await wwid_of(store, wwid)
     if known not in dict(await known_names(store)):  # no map and no alias matches, so try the names from admins
         known = typed_names.lun(known, (await given_names(store)).items())
@@ -90,9 +93,10 @@ async def lun_named(store: Store, nodes: Nodes, name: str, node: str) -> str:
 
 
 async def without_map(store: Store, ask: Ask, name: str) -> str | None:
-    """Return where a LUN without any map has disks, and the next step. None if no node has such disks.
+    """Return the explanation for a LUN that has disks but no map, with the next step. None for any other name.
 
-    Only a WWID or an alias is worth a question to every node. Raises BadRequest for several LUNs, StoreError.
+    This queries every node, so it is tried only for a name that looks like a WWID or is an alias. Raises BadRequest
+    for several LUNs, StoreError.
     """
     if not _PIECE_OF_WWID.search(name) and name not in (await config_files.read(store)).configuration.aliases.values():
         return None

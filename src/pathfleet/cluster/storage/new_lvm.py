@@ -81,7 +81,7 @@ async def add_lvm(
     node_warnings: list[str] = []
     members = (await resolved(store, {"nodes": new.nodes or ""}, node_warnings.append))["nodes"]
     new = replace(new, base=await _full_base(store, new), nodes=members or new.nodes)
-    if done := await _existing_storage(store, nodes, new, digest):
+    if done := await _existing_storage(store, nodes, new, digest):  # the command is repeated
         consent.allows(ChangePlan(no_change=f"storage {new.name} exists with these properties"))
         if consent.dry_run:
             return None
@@ -104,7 +104,7 @@ async def add_lvm(
         await _check_addition(store, new, digest)  # another change may have come before the lock
         plan = await plan_it(view=view)
         consent.check(plan)
-        held.begin()
+        held.begin()  # raises if the task could outlast the lock
         made = await nodes.do(new.node, tasks.CreateGroup(wwid, new.vgname))
         try:
             await storages.write(store, nodes, _addition(store, new), digest=digest)
@@ -127,7 +127,10 @@ async def _plan(
     without: Collection[str],
     view: live.Live | None = None,
 ) -> ChangePlan:
-    """Return the plan. Raises InUse for any user, because the blank disk of a guest looks like an unused LUN."""
+    """Return the plan to create or adopt the group and add the storage.
+
+    Raises InUse for any user of the LUN, because the blank disk of a guest looks like an unused LUN.
+    """
     (usage,) = await guard.who_may_use(store, nodes, [Target((wwid,), keeping=new.vgname)], without=without, view=view)
     plan = guard.plan_for(usage, f"LUN {wwid}", advice="Stop that first, or choose another LUN")
     if usage.offering:

@@ -108,14 +108,14 @@ async def retire(
 async def _accept_loss(nodes: Nodes, wwid: str, scope: Scope) -> bool:
     """Make the nodes stop expecting a LUN that no report has, and return whether any of them expected it.
 
-    That proves that the LUN has existed, and was removed by hand. An agent confirms it only once.
+    If one did, the WWID is no typo: the LUN has existed, and was removed by hand. An agent confirms that only once.
     """
     answers, _ = await asked(scope.where, lambda node: nodes.accept(node, wwid))
     return any(answers.values())
 
 
 def _served_nodes(uses: Mapping[str, MapUse], earlier_runs: Iterable[Work]) -> tuple[str, ...]:
-    """Return the nodes to which the array still maps a LUN."""
+    """Return the nodes to which the array still maps a LUN, so that the admin learns where to unmap it."""
     served_earlier = {node for work in earlier_runs for node in work.names.get("SERVED", "").split(",")}
 
     def is_served(node: str, use: MapUse) -> bool:
@@ -162,7 +162,7 @@ async def _remove(store: Store, nodes: Nodes, usage: Usage, tell: Tell, scope: S
 
 
 def _was_native_namespace(view: live.Live, retired: Retired, *, was_expected: bool) -> bool:
-    """Return whether a LUN counts as an NVMe namespace whose paths the kernel handled without multipathd."""
+    """Return whether the LUN was an NVMe namespace without a map, which therefore needs no blacklist entry."""
     columns = view.columns.values()
     if any(retired.wwid in column.nvme.had for column in columns):
         return True
@@ -264,7 +264,7 @@ async def _keep_retired(store: Store, nodes: Nodes, wwid: str, where: list[str],
 
 
 async def _expect_no_more(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> tuple[bool, list[str]]:
-    """End the expectation on all nodes. Return whether one of them expected the LUN, and the remaining steps."""
+    """Stop the nodes from reporting the LUN as missing. Return whether one expected it, and remarks on failures."""
     answers, errors = await asked(where, lambda node: nodes.accept(node, wwid))
     for node in [node for node, expected in answers.items() if expected]:
         tell(Step(node, "no longer expects the LUN"))

@@ -119,6 +119,7 @@ async def plan_retirement(
         question=f"Remove LUN {await lun_names.title(store, wwid)} from {_nodes_text(scope)}?",
         identity=(wwid,),
     )
+    # nothing is left of the LUN: it was retired before, or its WWID is misspelled
     if not (errors or plan.dangers or await _has_trace(store, usage)):
         plan = await _plan_for_absent_lun(store, wwid)
         steps = []
@@ -198,19 +199,24 @@ async def _refusal_of_base(store: Store, wwid: str, scope: Scope) -> InUse | Non
 
 
 async def _refuse_state(store: Store, usage: Usage, scope: Scope) -> None:
-    """Raise Refused for an entry that cannot change, for a namespace, and for a map that is cut off from its array."""
+    """Raise Refused, before any map is flushed, if the retirement could not finish or the LUN cannot be checked.
+
+    That is so if the LUN's entry in the allowlist cannot be changed, if it is an NVMe namespace, or if a map is cut
+    off from its array: then the LUN may still exist, but cannot be read.
+    """
     wwid, uses = usage.target.luns[0], usage.uses
     current = await config_files.read(store)
+    # Proxmox VE can reject the change, and the entry must take the `nodes` that keep the LUN
     if wwid in current.configuration.wwids and (current.proxmox_configures or scope.keeping):
         await entry_change(store, wwid, scope)  # only to see whether it raises
-    if usage.configured:  # the refusal that names the guest matters more
+    if usage.configured:  # a guest has a disk on the LUN; the guard refuses that, and names the guest
         return
     if any(use.native for use in uses.values()):
         raise Refused(
             f"LUN {wwid} is an NVMe namespace, which a node cannot remove, nothing was changed; stop its guests and "
             "mounts, detach it on the array, then retire it"
         )
-    if usage.holders:  # so does the one that names the holder
+    if usage.holders:  # the guard refuses that too, and names what has the LUN open
         return
     if rejecting := [node for node, use in uses.items() if use.is_cut_off and use.rejects]:
         raise Refused(f"LUN {wwid} is unusable on node {', '.join(rejecting)}, nothing was changed; {REJECTS}")
@@ -224,7 +230,7 @@ async def _refuse_state(store: Store, usage: Usage, scope: Scope) -> None:
 
 
 async def _reported_use(store: Store, usage: Usage) -> ChangePlan:
-    """Return the errors and mounts that reports show on a LUN, although the nodes have just found no holder."""
+    """Return a danger for each error, and a warning for each mount, that the last reports still show on the LUN."""
     dangers = []
     warnings = []
     for item in objects_on(usage.target.luns[0], (await live.look(store)).columns):
@@ -263,7 +269,7 @@ async def _are_volumes_in_storages(store: Store, usage: Usage) -> bool:
 
 
 async def _danger_to_data(store: Store, usage: Usage, scope: Scope) -> str | None:
-    """Return the danger of a storage or a volume group on a LUN."""
+    """Return the danger if a storage or a volume group is on the LUN, whose data would be lost. Otherwise None."""
     wwid, uses = usage.target.luns[0], usage.uses
     on_lun = await storages_on(store, uses)
     if not any(use.usable for use in uses.values()):  # LVM cannot read it, but Proxmox VE may have reported its group

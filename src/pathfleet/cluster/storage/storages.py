@@ -100,6 +100,7 @@ def edited(store: Store, before: Current, edit: Callable[[str], str]) -> str:
 
 
 def _changes(before: Current, text: str) -> list[proxmox_tasks.ChangeProxmox]:
+    """Return the commands of Proxmox VE that turn the storages of `before` into those of `text`."""
     old, new = before.storages.storages, storagecfg.parse(text).storages
     return [*proxmox_tasks.changes("storage", _properties(old), _properties(new))]
 

@@ -103,9 +103,10 @@ def of(
     `confirmed` are renames that an administrator allowed earlier. `naming` is a LUN whose map gets the configured
     alias, even if the change does not affect that.
     """
-    gone = map_names.let_go(setup.names, setup.owned, after.wwids)
+    gone = map_names.let_go(setup.names, setup.owned, after.wwids)  # the LUNs that leave the allowlist
     names = map_names.after(setup.names, after.drop_ins, confirmed=confirmed, gone=gone)
     kept_before = map_names.after(setup.names, before.drop_ins, confirmed=confirmed).kept
+    # a `kept` map differs from its configured name; offer a rename if that is new, or if the admin names its LUN
     renames = [kept for kept in names.kept if kept not in kept_before or kept.wwid == naming]
     new = _value_effects(setup, before, after, _UNSET)
     effects = *_newly_pinned(setup, names), *new.effects, *_lun_effects(setup, before, after)
@@ -147,7 +148,10 @@ def _with_renames(effects: Effects, wanted: Collection[Kept]) -> Effects:
 
 
 def _renames_by_proxmox(setup: Setup, before: Configured, after: Configured) -> tuple[list[Kept], list[str]]:
-    """Return the renames, and the maps that keep their names because pathfleet's files outrank until the migration."""
+    """Return the maps that Proxmox VE renames with this change, and the names of those that it cannot rename yet.
+
+    These keep their names until the migration, because pathfleet's files outrank those of Proxmox VE.
+    """
     # compare the names twice: now, while the files of pathfleet are read last, and after the migration, without them
     ours = filter(None, (setup.names.ours.baseline, setup.names.ours.overrides, setup.names.ours.names))
     with_ours = replace(setup.names, later=(*setup.names.later, *ours))
@@ -234,7 +238,10 @@ def _hidden_by_allowlist(
 
 
 def replaced(setup: Setup, before: Configured, after: Configured) -> list[tuple[str, str, str]]:
-    """Return keyword, running and new value where a change replaces a local value, or one that every baseline sets."""
+    """Return the node's running values that a first configuration replaces, as keyword, old and new value.
+
+    The preview warns of them. Only values from local files count, and those that pathfleet sets without being told.
+    """
     now, then = map(Resolver, _settings(setup, before, after))
     local = merged((*setup.names.earlier, *setup.names.later))
     models = {Model(), *map(setup.model, setup.names.maps)}
@@ -262,7 +269,10 @@ def _outranked(setup: Setup, before: Configured, after: Configured) -> tuple[Out
 
 
 def _newly_pinned(setup: Setup, names: Names) -> Iterator[Effect]:
-    """Yield the maps whose names the node starts to pin. Those with another alias are listed as renames instead."""
+    """Yield the effect that maps keep their current names, because the node now writes them down as aliases.
+
+    A map whose configured alias differs is left out, because the plan lists it as a rename.
+    """
     known = {*map_names.pinned(setup.names.ours.names), *(kept.wwid for kept in names.kept)}
     if pinned := sorted(name for wwid, name in names.pins.items() if wwid not in known):
         yield Effect("names", f"maps keep their names: {some(pinned)}")
@@ -273,7 +283,7 @@ def _value_effects(setup: Setup, before: Configured, after: Configured, if_unset
     now, then = _settings(setup, before, after)
     edited = resolved_values.edited_keywords(before.settings, after.settings)
     from_running = _compared(setup, now, then, edited, if_unset)
-    if not from_running.steered:
+    if not from_running.steered:  # no map changes how it carries I/O, so no consent is needed for that
         return from_running
     # The node may not have applied the previous change yet, which had its own consent. So only what also differs from
     # the settings that it `promised` needs a new one.
@@ -313,7 +323,7 @@ def _compared(setup: Setup, now: Settings, then: Settings, edited: Collection[st
 
 
 def _new_times(setup: Setup, now: Settings, then: Settings) -> dict[str, list[str]]:
-    """Return the times of failover and queueing that change, and the timers that stay, each with its WWIDs."""
+    """Return sentences on how the change alters the times of failover and queueing, each with the WWIDs concerned."""
     resolved = (now, Resolver(now)), (then, Resolver(then))
     changed: dict[str, list[str]] = {}
     for wwids in _maps_with_equal_times(setup, now, then):
@@ -346,7 +356,11 @@ def _maps_text(setup: Setup, maps: Collection[str]) -> str:
 
 
 def _settings(setup: Setup, before: Configured, after: Configured) -> tuple[Settings, Settings]:
-    """Return the effective settings before and after the change. multipathd then reads the local files again too."""
+    """Return the effective settings of the node before and after the change.
+
+    The latter are predicted in the order in which multipathd reads: the current values that are not the cluster's,
+    earlier local files, the new files of the cluster, and later local files.
+    """
     old = before.settings
     files = *setup.names.earlier, before.drop_ins.baseline, before.drop_ins.overrides, *setup.names.later
     now = merged(files) if setup.effective is None else of_node(setup.effective, files)
@@ -414,7 +428,7 @@ def _only_for_new_maps(setup: Setup, values: Collection[NewValue]) -> Iterator[E
 
 
 def _why_no_maps(setup: Setup, after: Configured, wwids: list[str]) -> dict[str, str]:
-    """Return by WWID why new LUNs of the allowlist get no map."""
+    """Return by WWID why LUNs get no map although they join the allowlist: a blacklist, or a user of their disks."""
     if not wwids:
         return {}
     texts = after.drop_ins.baseline, after.drop_ins.overrides
@@ -435,7 +449,7 @@ def _lost_reservation_keys(setup: Setup, before: Configured, after: Configured) 
 
 
 def _left_out(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
-    """Yield the maps that the first entries of the allowlist leave out."""
+    """Yield a hint to import if the first allowlist lacks LUNs that have maps, which then depend on local files."""
     is_first_allowlist = after.wwids and not before.wwids
     if not is_first_allowlist:
         return

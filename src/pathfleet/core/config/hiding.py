@@ -75,6 +75,7 @@ class BlacklistChange:
         self._has_daemon = effective is not None
         self._running = old if effective is None else path_choice.of_output(effective)
         self._local = path_choice.places_in(local)
+        # all entries after the change, each with the place where it is written
         self._places = _places(self._running, after) | self._local
         self._old_exceptions = [entry for entry in (*self._running, *old) if entry.is_exception]
         #: The keywords that lose an exception. Their old entries can then hide a running map.
@@ -91,7 +92,11 @@ class BlacklistChange:
         return {wwid: cause for wwid, cause in zip(models, causes, strict=True) if cause}
 
     def _entries_to_check(self) -> tuple[Entry, ...]:
-        """Return the entries that can hide a running map, and all exceptions. The maps have passed the others."""
+        """Return the blacklist entries that can newly hide a running map, and all exceptions.
+
+        An entry that multipathd has already is harmless, because the maps exist despite it, unless it loses an
+        exception.
+        """
         harmless = {entry for entry in self._running if not entry.is_exception and entry.keyword not in self._exposed}
         entries = tuple(entry for entry in self._places if entry not in harmless)
         # an exception by property hides each disk that matches none, so the first or a lost one can hide more
@@ -101,7 +106,10 @@ class BlacklistChange:
         return (*entries, NO_PROPERTY) if self._has_daemon and needs_property and is_stricter else entries
 
     def _passed_entries(self) -> frozenset[Entry]:
-        """Return the local entries that count as old in a doubt: without multipathd, nothing shows that one is new."""
+        """Return the local entries that the maps are assumed to have passed, if the facts do not decide a match.
+
+        With multipathd, there are none, because it shows which entries are new.
+        """
         if self._has_daemon:
             return frozenset()
         return frozenset(entry for entry in self._local if entry.keyword not in self._exposed)
@@ -132,7 +140,7 @@ def _places(running: Iterable[Entry], cluster_texts: _Texts) -> dict[Entry, str]
 
 
 def by_new_wwids(values: Iterable[NewValue]) -> dict[str, Hiding]:
-    """Return by WWID the maps whose paths get another one. multipathd fails such paths (update_pathvec_from_dm)."""
+    """Return the maps whose paths get another WWID by a new `uid_attribute`, and fail (update_pathvec_from_dm)."""
     hidden: dict[str, Hiding] = {}
     for value in values:
         attribute = value.after or _UID_ATTRIBUTE
@@ -143,7 +151,10 @@ def by_new_wwids(values: Iterable[NewValue]) -> dict[str, Hiding]:
 
 
 def choice_after(effective: str | None, local: Sequence[tuple[str, str]], after: _Texts) -> Choice:
-    """Return the blacklist that a LUN meets when it joins the allowlist, which ends its retirement."""
+    """Return the blacklist that a new LUN of the allowlist must pass to get a map.
+
+    The file of retired LUNs does not count, because joining the allowlist ends a retirement.
+    """
     places = _places(path_choice.of_output(effective or ""), after)
     return Choice(places | path_choice.places_in(file for file in local if not file[0].endswith(retired.FILE)))
 
@@ -166,7 +177,10 @@ def why_no_map(settings: Choice, disks: Sequence[Candidate]) -> str:
 
 
 def _disks(wwid: str, model: Model, paths: Sequence[Paths], *, by_name: bool) -> tuple[Candidate, ...]:
-    """Return the paths of a map. Unless they are needed `by_name`, one stands for all that are alike."""
+    """Return the paths of a map as candidates to match against a blacklist.
+
+    Only with `by_name`, for a `devnode` entry, is each path listed. Otherwise one stands for all that are alike.
+    """
     unknown = Candidate(None, wwid, model.vendor, model.product, is_path=True)
     disks: list[Candidate] = []
     for group in paths:

@@ -212,7 +212,7 @@ class Applier:
             log.warning("maps-stay reason=%s next=trying-again", error)
 
     def _forget_names(self, gone: frozenset[str]) -> None:
-        """Remove the pinned names of LUNs whose maps are gone, so that other LUNs can get them."""
+        """Remove the aliases that kept the names of maps which are now gone, so that other LUNs can use them."""
         state = self._files.journal().applied
         if state is None or not gone:
             return
@@ -236,6 +236,7 @@ class Applier:
             return Outcome(wanted.digest)
         try:
             before = await self._read_node(wanted)
+            # add the aliases that keep the current names of the maps
             named = await asyncio.to_thread(lambda: self._naming.named(wanted, self._ours(), before.version))
         except NotInstalled as error:
             return Outcome(None, f"not applied: {error}")
@@ -284,6 +285,7 @@ class Applier:
 
     def _write(self, wanted: Wanted, before: Before, attempt: Attempt) -> None:
         """Write the drop-ins and the allowlist, after the journal has what a rollback needs."""
+        # an earlier apply also found multipathd stopped
         waiting = self._files.journal().waiting and before.pid is None
         if waiting and _have_same_texts(self._files.on_disk(), wanted.drop_ins) and self._wwids.allow(wanted.wwids):
             return  # these files already wait for the start of multipathd
@@ -304,7 +306,7 @@ class Applier:
 
     async def _activate(self, wanted: Wanted, before: Before, pid: int) -> Outcome:
         """Have multipathd read the written files. Commit them if it and the maps stay healthy, or else roll back."""
-        may_go = await asyncio.to_thread(self._wwids.leaving)
+        may_go = await asyncio.to_thread(self._wwids.leaving)  # the LUNs that have left the allowlist
         try:
             async with self._watch.trying():
                 stay = await self._watch.take_effect(
@@ -314,7 +316,7 @@ class Applier:
         except Failed as failure:
             error = await self._undo(failure, daemon_ran=True, before=before.verdicts)
             return Outcome(await self._digest_if_known(), error, stops=True, of_maps=failure.of_maps)
-        await asyncio.to_thread(self._wwids.leave, stay)
+        await asyncio.to_thread(self._wwids.leave, stay)  # remember the maps in use, to remove them later
         await asyncio.to_thread(self._commit, wanted, remark)
         await asyncio.to_thread(self._forget_names, may_go - stay)
         return Outcome(wanted.digest, remark, stops=remark is not None)
@@ -375,7 +377,7 @@ class Applier:
         return why
 
     def _note_undone(self) -> None:
-        """Keep the settings that failed in the journal. They show later which maps a rollback can repair."""
+        """Save the failed settings in the journal, so that a postponed rollback can tell which maps they broke."""
         attempt = self._files.journal().attempt
         tried = self._files.on_disk()
         if attempt and attempt.undone is None:

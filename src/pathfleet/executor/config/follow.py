@@ -209,6 +209,7 @@ class Follower:
         if was_retired and cluster.members.quorate:
             await self._allow_again(was_retired, cluster)
         self._is_large.set(cluster.is_large)
+        # if the store has lost the report of this node, it becomes due again
         self._values.check(cluster.values.get(self._node, {}))
         outcome = await self._outcome(cluster)
         if outcome:
@@ -250,7 +251,7 @@ class Follower:
             log.warning("luns-stay-retired reason=%s next=trying-again", error)
 
     async def _is_unplanned(self, cluster: Cluster) -> bool:
-        """Return whether the node refuses the configuration in the store, or cannot check it."""
+        """Return whether the store may have a lost or unapproved configuration, by which the node must not act."""
         if proxmox.is_active(self._store, cluster.values):
             return False
         try:
@@ -276,6 +277,7 @@ class Follower:
             await self._applier.remove_leftovers(plan)
             if await self._applier.has(plan):
                 return Outcome(plan.digest)
+            # it verified this configuration earlier, but its files differ now
             if await self._applier.accepted(plan) and not self._failed_here(plan, cluster):
                 return await self._rewrite(plan)
         except DiskTrouble as error:
@@ -294,9 +296,10 @@ class Follower:
         return await self._apply(plan)
 
     async def _add_default(self, plan: Wanted) -> Outcome:
-        """Add pathfleet's default to files that an earlier release wrote.
+        """Add pathfleet's default `recheck_wwid yes` to files that an earlier release wrote without it.
 
-        The digest stays, so no report shows a canary. Nodes take the lock in turn, and a failure stops the rest.
+        The digest stays, so reports cannot show that a canary node has succeeded. Instead, the nodes take the lock of
+        the rollout one at a time, and a failure stops the rest.
         """
         unchanged = Outcome(plan.digest)
         if time.monotonic() < self._next_default_at:
@@ -341,7 +344,7 @@ class Follower:
             if await config_record.files(self._store) != files:
                 raise Refused("not applied yet: the configuration has changed again")
             raise _HeldBack(f"held back: {held}; to accept it, run `pathfleet config apply`")
-        self._complete = plan
+        self._complete = plan  # the checks passed, so later cycles skip them
 
     async def _without_quorum(self, cluster: Cluster) -> Outcome:
         """Change nothing. That is no failure if the node has the last configuration that it can read."""
@@ -404,7 +407,10 @@ class Follower:
         return outcome
 
     async def _apply_first(self, plan: Wanted, *, may_pass: bool) -> Outcome:
-        """Apply; if this node could not try for a reason of its own, let another node be the canary."""
+        """Apply as the canary node, and give up that role if this node could not even try the configuration.
+
+        Otherwise a problem of this node alone would block the rollout. Without `may_pass`, it keeps the role anyway.
+        """
         outcome = await self._apply_and_note(plan)
         if outcome.error is None or outcome.stops or not may_pass:
             return outcome
@@ -419,6 +425,7 @@ class Follower:
         return cluster.roll is not None and (cluster.roll.digest, cluster.roll.first) == (plan.digest, self._node)
 
     def _turn(self, plan: Wanted, cluster: Cluster, *, has_lock: bool = False) -> Turn:
+        """Return whether this node applies, waits or stops. A failure counts even before the store has taken it."""
         if self._failure is not None and self._failure.digest == plan.digest:
             return Stopped(self._failure.error)
         return turn(plan.digest, self._node, cluster.roll, cluster.applied(time.time()), has_lock=has_lock)

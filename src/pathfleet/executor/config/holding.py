@@ -76,14 +76,17 @@ class Holding:
         if since.planned == files:
             return None  # commands made all changes
         if not (files.content + files.overrides).strip():
-            return None  # the check for lost files has found that they are empty on purpose, which can lack an entry
+            return None  # cleared on purpose, or the earlier check for lost files would have refused them
         if records:
             await config_record.note_edit(store, since.planned, files)
             since = unplanned.since(followed, await losses.changes_of(store), files)
         return Held(since.planned, files, edit=since.edits[-1] if since.edits else None)
 
     async def held(self, store: Store, files: Files, *, records: bool) -> Held | None:
-        """Return what is `unplanned`, unless it is a harmless edit. Also raises Refused if its effects are unknown."""
+        """Return the change that the node must not apply, or None. An edit that needs no consent is applied.
+
+        `records` is as for `unplanned`. Also raises Refused if the effects of the edit are unknown.
+        """
         held = await self.unplanned(store, files, records=records)
         if held is None or held.is_outdated:
             return held

@@ -95,7 +95,7 @@ class Leftovers:
             self._multipathd.forget()
 
     def _last_change(self, *, proxmox_configures: bool) -> int | None:
-        """Return when a drop-in was last replaced, None on a node that the cluster does not configure."""
+        """Return when a drop-in last changed: None if the cluster does not configure the node, 0 if unreadable."""
         with contextlib.suppress(OSError):
             is_configured = proxmox_configures or (self._directory / _FILE).exists() or self._files.state.exists()
             if not is_configured:
@@ -104,7 +104,10 @@ class Leftovers:
         return 0
 
     async def _read(self, *, begins_apply: bool = False, proxmox_configures: bool = False) -> list[str]:
-        """Update the record and `current`. Return the maps that still queue I/O because of an apply of this node."""
+        """Read the kernel's values, save their history, and put those whose setting is gone into `current`.
+
+        Returns the maps that still queue I/O only because of an earlier apply of this node. The caller reloads them.
+        """
         last, journal = await asyncio.to_thread(lambda: (self._load(), self._files.journal()))
         if journal.interrupted:
             raise CannotTell("an apply has not finished")
@@ -159,7 +162,7 @@ class Leftovers:
                 log.info("map-reload name=%s reason=no_path_retry is unset ok=%s", name, reply.startswith(b"ok"))
 
     def _load(self) -> _Record:
-        """Return the record. Without a valid one, no value counts as that of an apply."""
+        """Return the saved history of the values. Without a valid one, no value counts as set by an apply."""
         boot = ""
         record = None
         with contextlib.suppress(OSError):

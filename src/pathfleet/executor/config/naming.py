@@ -54,9 +54,10 @@ class Naming:
         self._sysfs = sysfs
 
     def named(self, wanted: Wanted, owned: Collection[str], version: str | None = None) -> Named:
-        """Return the wanted configuration so that it renames only maps with a confirmed rename. Raises CannotTell.
+        """Return the wanted configuration with aliases that keep the names of maps, except for confirmed renames.
 
-        `owned`: the LUNs that pathfleet allowed on this node. `version`: that of multipath-tools, if it runs.
+        `owned`: the LUNs that pathfleet allowed on this node. `version`: that of multipath-tools, if it runs. Raises
+        CannotTell.
         """
         current = seen(self._files, self._sysfs, version or self._files.journal().version)
         gone = map_names.let_go(current, owned, wanted.wwids)
@@ -65,12 +66,12 @@ class Naming:
         return Named(_with_names_file(wanted, map_names.render(names.pins)), {**current.maps, **after})
 
     def complete(self, wanted: Wanted, owned: Collection[str]) -> bool:
-        """Check that the drop-in with the names is unchanged and no confirmed rename is due."""
+        """Return whether the names need no apply: their drop-in is not edited, and no confirmed rename is due."""
         applied = self._files.journal().applied
         on_disk = self._files.on_disk().names
         if on_disk != (applied.names if applied else None):
             return False
-        pins = map_names.pinned(on_disk) if wanted.renames else {}
+        pins = map_names.pinned(on_disk) if wanted.renames else {}  # the old names that the drop-in preserves
         may_have_due_rename = any(pins.get(wwid) == old for wwid, (old, _) in wanted.renames.items())
         if not may_have_due_rename:
             return True
@@ -80,12 +81,12 @@ class Naming:
             return True
 
     def kept(self) -> tuple[Kept, ...]:
-        """Return the maps whose names differ from the configuration in the drop-ins."""
+        """Return the maps that keep an old name instead of their configured alias, for the report of the node."""
         drop_ins = self._files.on_disk()
         if not drop_ins.names:
             return ()
         aliases = map_names.given(drop_ins)
-        pins = map_names.pinned(drop_ins.names)
+        pins = map_names.pinned(drop_ins.names)  # by WWID, the name that the node has fixed
         if (maps := self._sysfs.multipath_maps()) is not None:
             # a LUN of other nodes is pinned to its WWID if its alias is taken here, but it has no map to rename
             pins = {wwid: name for wwid, name in pins.items() if name != wwid or wwid in maps}
@@ -221,7 +222,7 @@ def _command_timeouts(map_: Map, sysfs: Sysfs) -> list[str]:
 
 
 def _once_per_session(read_timers: _ReadTimers, sysfs: Sysfs) -> _ReadTimers:
-    """Return a reader that takes the timers of an iSCSI session or a remote port from its first disk."""
+    """Wrap `read_timers` so that it reads only one disk of each iSCSI session or FC port, whose disks share timers."""
     first: dict[str, str] = {}
     cached = cache(read_timers)
 
@@ -233,17 +234,20 @@ def _once_per_session(read_timers: _ReadTimers, sysfs: Sysfs) -> _ReadTimers:
 
 
 def _timers(map_: Map, read_timers: _ReadTimers) -> list[dict[str, float | None]]:
-    """Return the timers of a map's paths, None for one that is off. Of equal paths, at most two are kept."""
+    """Return the timeouts of a map's paths, from which a plan predicts failover times. None is a timer that is off."""
     paths: list[dict[str, float | None]] = []
     for device in (path.dev for group in map_.path_groups for path in group.paths):
         timers = {name: seconds if seconds < math.inf else None for name, seconds in read_timers(device).items()}
-        if paths.count(timers) < 2:
+        if paths.count(timers) < 2:  # two equal paths show that a failover is possible, and more add nothing
             paths.append(timers)
     return paths
 
 
 def _paths(sysfs: Sysfs, maps: Mapping[str, MapDevice], protocols: Mapping[str, str]) -> tuple[Paths, ...]:
-    """Return what a blacklist can match in the paths of the kernel's maps."""
+    """Return the paths of the kernel's maps, so that a plan can tell whether a new blacklist hides them.
+
+    They are grouped by what else a blacklist can match: their protocol and the names of their udev properties.
+    """
     alike: dict[tuple[str | None, tuple[str, ...] | None], dict[str, tuple[str, ...]]] = {}
     for wwid, map_ in maps.items():
         for device in map_.slaves or ():

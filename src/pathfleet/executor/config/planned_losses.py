@@ -33,7 +33,10 @@ class PlannedLosses:
                 self._before = await self._store.values(self._node)
 
     async def usable(self) -> dict[str, int]:
-        """Return the reported number of usable paths of each LUN that has had only planned losses since `begin`."""
+        """Return by WWID how many paths still work, for the LUNs that lost paths since `begin` only by maintenance.
+
+        The apply does not blame the new configuration for these losses.
+        """
         with suppress(StoreError, TimeoutError):
             async with asyncio.timeout(_SECONDS):
                 files = {

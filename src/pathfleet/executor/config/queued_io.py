@@ -42,9 +42,10 @@ async def why_wait(
     leaving: Collection[str] = (),
     is_trial: bool = False,
 ) -> str | None:
-    """Return why the `new` drop-ins must wait, or None. A trial replaces no file, and outranks all.
+    """Return why the `new` drop-ins must wait, because they could fail waiting I/O or hang multipathd. Else None.
 
-    The LUNs that are `leaving` the allowlist lose their queueing. Raises NotRunning, CannotTell, DiskTrouble.
+    The LUNs that are `leaving` the allowlist lose their queueing. `is_trial`: `new` is a temporary file that replaces
+    none and outranks all. Raises NotRunning, CannotTell, DiskTrouble.
     """
     if why := map_changes.why_not_reload(await waiting_io.blocking_a_reload(maps, sysfs)):
         return why
@@ -135,9 +136,13 @@ async def _endangered_by_rollback(
 
 
 def _repairable(maps: Collection[Map], sysfs: Sysfs, seen: Seen, undone: str) -> set[str]:
-    """Return the WWIDs of the maps whose paths the `undone` settings may have failed or hidden."""
+    """Return the WWIDs of the maps that a rollback may repair, because the `undone` settings may have broken them.
+
+    Those settings can have failed paths by a wrong checker, or hidden them all. A disk of the map must still run.
+    """
     tried = merged((*seen.earlier, *seen.later, undone))
     restored = merged((*seen.earlier, *seen.later, seen.ours.baseline, seen.ours.overrides))
+    # the last part of a key is its keyword
     changed_keywords = {key[-1] for key, _ in tried.items() ^ restored.items()}
     can_fail_paths = any(keyword in _PATH_KEYWORDS for keyword in changed_keywords)
     without_paths = (map_ for map_ in maps if not any(group.paths for group in map_.path_groups))

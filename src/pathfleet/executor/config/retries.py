@@ -22,9 +22,10 @@ _STORE_SECONDS: Final = 2.0
 
 
 async def explained(store: Store, digest: str | None, error: str, began: float) -> tuple[str, Repair | None]:
-    """Return the error of an apply that `began` at some time, and the repair after which it is tried again.
+    """Check whether a fault of the SAN coincided with a failed apply, so that the node can retry after the repair.
 
-    If the apply met a fault of the SAN, the error names that. Otherwise, and after the last retry, the repair is None.
+    Returns the error, which then names the fault, and the repair to await. That is None without a fault, and after the
+    last retry. `began` is the start of the apply.
     """
     try:
         async with asyncio.timeout(_STORE_SECONDS):

@@ -166,7 +166,8 @@ class Watch:
     async def _was_delayed(self, drop_ins: DropIns, end: float) -> bool:
         """Wait until multipathd has the new values, at most until `end`. Return whether it lacked them at first.
 
-        It delays a reconfigure while udev handles a new map. Before 0.10, it calls itself idle meanwhile.
+        multipathd delays a reconfigure while udev handles a new map, and before 0.10 reports itself idle meanwhile.
+        After such a delay, the caller must wait for the reconfigure again.
         """
         is_late = False
         with suppress(Failed):  # the next steps report why it does not answer

@@ -17,7 +17,10 @@ _CHECKER_READ: Final = ("1", "0")
 
 
 async def about_to_queue(maps: Iterable[Map], sysfs: Sysfs) -> tuple[str, ...]:
-    """Return the WWIDs of the maps with queueing whose I/O stands still, although multipathd shows usable paths."""
+    """Return the WWIDs of the maps with queueing whose I/O stands still, although multipathd shows usable paths.
+
+    They will queue once multipathd fails these paths, so a change must treat them as queueing already.
+    """
     devices = {}
     for map_ in filter(waiting, maps):
         if paths := tuple(path.dev for group in map_.path_groups for path in group.paths if usable(path)):
@@ -46,7 +49,10 @@ async def blocking_a_reload(maps: Collection[Map], sysfs: Sysfs) -> tuple[str, .
 
 
 def _possible_holders(map_: Map, sysfs: Sysfs) -> list[str]:
-    """Return the devices that can hold the requests that a map has sent. A path keeps them when it is failed."""
+    """Return the devices to watch for stalled requests of a map, none if the map has no open request.
+
+    A failed path counts too if it has more open requests than the read of its checker, because it keeps them.
+    """
     if _sent_requests(map_.sysfs, sysfs) == _NO_REQUESTS:
         return []
     devices = [map_.sysfs]

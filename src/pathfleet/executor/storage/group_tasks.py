@@ -112,7 +112,7 @@ class GroupWork:
         return tasks.Done()
 
     async def free_volume(self, lvm: LVM, vgname: str, name: str) -> LogicalVolume:
-        """Deactivate an unused volume on this node. Raises Busy, NotFound."""
+        """Deactivate a volume on this node, unless it is in use. Its data stays. Raises Busy, NotFound."""
         volume = await lvm.volume(vgname, name)
         if volume.active:
             device = (await asyncio.to_thread(self._maps.node(volume.path).resolve)).name
@@ -142,7 +142,10 @@ class GroupWork:
         return volume if volume.active else await lvm.activate(task.vgname, task.name)
 
     async def zero(self, vgname: str, volume: LogicalVolume, offset: int, rate: int | None = None) -> Zeroed:
-        """Overwrite a volume with zeros for some seconds. Those that the node must send keep to `rate` per second."""
+        """Overwrite the next part of a volume with zeros, from `offset` for some seconds, and return how far it got.
+
+        `rate` limits the bytes per second, unless the array can write zeros without a transfer.
+        """
         end = await waited(f"group {vgname}", lambda: self._write_zeros(volume, offset, rate), seconds=_ZEROED_SECONDS)
         return Zeroed(end, volume.size)
 
@@ -164,6 +167,7 @@ class GroupWork:
             try:
                 while offset < size and time.monotonic() < end:
                     length = min(piece, size - offset)
+                    # after one failure, write zeros instead
                     may_unmap = may_unmap and unmap_range(file, offset, length)
                     if not may_unmap:
                         self._zero(file, offset, length)

@@ -98,7 +98,7 @@ class MapWork:
         self._flushed: dict[str, frozenset[tuple[str, str | None]]] = {}
 
     async def lvm(self) -> LVM:
-        """Return an LVM that ignores maps in which I/O would wait, because nothing could stop it there."""
+        """Return an LVM that skips the LUNs whose I/O is queued or stalled, because reading one would hang it."""
         luns = await self._luns()
         queueing = await self._queueing(luns)
         return self._avoiding(queueing | await self._stalled(luns, queueing), luns)
@@ -138,7 +138,10 @@ class MapWork:
             raise Refused(_STALLED.format(wwid))
 
     async def _rejects(self, luns: list[Map], wwid: str) -> bool:
-        """Return whether a path is ready but rejects the I/O of its map, for the reason in `REJECTS`."""
+        """Return whether a path is ready but rejects I/O, because its size is 0 or its max_sectors_kb is too low.
+
+        A refusal then names that cause, instead of asking to restore a path.
+        """
         groups = (group for lun in luns if lun.uuid == wwid for group in lun.path_groups)
         ready = [path.dev for group in groups for path in group.paths if path.chk_st == "ready"]
         with contextlib.suppress(CannotTell):
@@ -157,6 +160,7 @@ class MapWork:
         answer = self._lun.leads_to(device, wwid)
         if answer not in (None, wwid):
             raise Refused(f"path {device} of LUN {wwid} leads to LUN {answer}; run `pathfleet doctor`")
+        # a missing identity is suspect only if the path works and has named its LUN before
         if answer is None and self._lun.was_identified(device, wwid) and self._lun.completes_io(device):
             raise Refused(
                 f"path {device} of LUN {wwid} accepts I/O, but no longer identifies its LUN in reply to INQUIRY;"
@@ -169,8 +173,8 @@ class MapWork:
         try:
             maps = await self._multipathd.maps()
         except NotRunning:
-            unchecked = await asyncio.to_thread(self._lun.mapped)
-            if unchecked or not namespaces:
+            kernel_maps = await asyncio.to_thread(self._lun.mapped)
+            if kernel_maps or not namespaces:  # only multipathd can report the health of maps
                 raise
             maps = ()
         mapped = {lun.uuid for lun in maps}
@@ -208,6 +212,7 @@ class MapWork:
                 holders.append(Holder("empty-group", group, use.device))
                 continue
             holders.append(Holder("group", f"{group} ({words.count(volume_count, 'volume')})", use.device))
+            # a retirement warns of such a group, because LVM would activate it on a single path
             if not use.users and await lvm.autoactivates(group):
                 activated.append(group)
         active = next((judge(lun, Facts()).active for lun in luns if lun.uuid == wwid), None)
@@ -252,9 +257,10 @@ class MapWork:
         return (*users, *await asyncio.to_thread(self._hidden_users, device, parts, counts))
 
     def _hidden_users(self, device: str, parts: tuple[str, ...], counts: Mapping[str, int]) -> tuple[Holder, ...]:
-        """Return a holder if the map or a partition is open more often than its partitions explain, else nothing.
+        """Return a placeholder for users that cannot be named, so that an open map does not count as unused.
 
-        `counts` has how often the kernel has each device open.
+        There are such users if the kernel's open count of the map or a partition, in `counts`, exceeds what the
+        partitions explain.
         """
         for name in (device, *parts):
             known = len(parts) if name == device else 0  # each partition holds its map once
@@ -292,9 +298,10 @@ class MapWork:
         return await self._multipathd.topology()
 
     async def count_paths(self) -> PathCounts:
-        """Return the valid paths of the maps whose status is readable. Raises CannotTell.
+        """Return for each map how many paths the kernel has not failed. This works without multipathd.
 
-        The status of a map waits for no I/O (`multipath_status`).
+        A map with an unreadable status is left out. The status waits for no I/O (`multipath_status`). Raises
+        CannotTell.
         """
         if program.is_blocked("dmsetup"):
             raise CannotTell("cannot count the paths of maps; an earlier dmsetup still waits for a device")
@@ -451,7 +458,8 @@ class MapWork:
         await self.found(wwid)
         await self.refuse_queueing(wwid)
         await self.refuse_strays(wwid)
-        lvm = await self.lvm()  # the report reads the same LUNs first, and hangs without a lock
+        lvm = await self.lvm()
+        # this report reads the same LUNs as `pvresize`, so if one hangs, it does so without holding LVM's lock
         before = await lvm.disks(wwid)
         if not before:
             return Sizes(0, 0)

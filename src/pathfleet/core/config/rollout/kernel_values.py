@@ -42,7 +42,10 @@ class Trace(Struct, frozen=True, rename="kebab", omit_defaults=True):
 
 
 def traced(last: Trace | None, reading: Reading, *, has_applied: bool, has_proxmox_applied: bool = False) -> Trace:
-    """Return the trace of a value after a new reading. `has_applied`: this node ran an apply since the `last` one."""
+    """Update the history of a kernel value with a new reading, so that `is_left` can tell where the value came from.
+
+    `last` is the history so far. `has_applied`: this node ran an apply since the previous reading.
+    """
     if last is None:  # if a setting already applies, the original value is unknown
         return Trace(reading.value, original=None if reading.is_set else reading.value)
     if reading.value == last.value:
@@ -56,11 +59,11 @@ def traced(last: Trace | None, reading: Reading, *, has_applied: bool, has_proxm
 
 
 def is_left(reading: Reading, trace: Trace) -> bool:
-    """Return whether a value is from a setting that is gone."""
+    """Return whether the kernel still has a value from a setting that has been removed from the configuration."""
     if reading.is_set or (reading.keyword, reading.value) == (QUEUEING, "fail"):
         return False  # the value is wanted, or is what no setting gives
     original = trace.original or reading.default
-    if original is None:  # the kernel or iscsid can have chosen the other values too
+    if original is None:  # unknown; for any other keyword, the kernel or iscsid can have chosen the value
         return reading.keyword == "max_sectors_kb"
     return reading.value != original
 
@@ -82,11 +85,14 @@ def in_kernel(readings: Iterable[Reading], traces: Mapping[str, Trace], pathless
 
 
 def in_daemon(effective: Settings, all_files: Settings, cluster: Settings, *, waits: bool) -> Iterator[Leftover]:
-    """Yield the values that multipathd keeps until it restarts, unless only a local file asks for another one."""
+    """Yield the settings whose change needs a restart of multipathd, because it still runs with the old value.
+
+    A change that only a local file asks for is left out, because it is no part of the cluster's rollout.
+    """
     for keyword in NEED_RESTART:
         key = "defaults", keyword
         running, wanted = effective.get(key), all_files.get(key)
-        # a running `fpin` counts even if a local file has the new value
+        # `marginal_pathgroups fpin` is the exception: while it still runs, it is reported in any case
         is_local = wanted is not None and key not in cluster and running != "fpin"
         if needs_restart(keyword, running, wanted) and not is_local:
             yield Leftover(keyword, running or "unset", wanted, waits=waits)

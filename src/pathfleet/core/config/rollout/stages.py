@@ -109,14 +109,14 @@ def given_back(roll: Roll | None, digest: str | None, node: str) -> Roll:
 
 
 def failed(roll: Roll | None, digest: str | None, node: str, error: str, repair: Repair | None = None) -> Roll:
-    """Return the file when a node has failed. After a `repair`, it tries again."""
+    """Return the rollout with the failure of a node, which stops the others. With a `repair`, the node retries."""
     known = _for_digest(roll, digest)
     awaited = {**known.awaited, node: repair} if repair else _without(known.awaited, node)
     return msgspec.structs.replace(known, failed={**known.failed, node: error}, awaited=awaited)
 
 
 def resumed(roll: Roll | None, digest: str | None, node: str) -> Roll:
-    """Return the file when the repair that a node awaited is done."""
+    """Return the rollout without the failure of a node whose awaited repair is done, and count its retry."""
     known = roll if roll is not None else Roll(digest)
     if known.digest != digest or node not in known.awaited:
         return known

@@ -34,7 +34,10 @@ class Unplanned(Struct, frozen=True):
 
 
 def following(changes: Record, files: Files) -> Followed:
-    """Return the files that a node has just applied, with the place in the record from which `since` goes on."""
+    """Return what a node saves after an apply: the files, and how far the record of changes went at that time.
+
+    `since` later uses both to find the changes that came afterward.
+    """
     settled = record.settled(changes, files, time=0)
     recorded = settled.changes[: len(changes.changes)]  # without an edit that has no entry and no id yet
     of_files = [change for change in recorded if not change.is_action]  # an action can still become a change
@@ -43,9 +46,10 @@ def following(changes: Record, files: Files) -> Followed:
 
 
 def since(followed: Followed, changes: Record, now: Files) -> Unplanned:
-    """Return the files of a node with the planned changes that it has missed. `now` are those of the store.
+    """Return the files that the store would have without edits by other programs, and the ids of those edits.
 
-    A command that runs after an edit has not shown that edit, so it adds only its own difference.
+    It replays the changes by commands on the files that the node applied last. `now` are the files of the store. A
+    command that runs after an edit has not shown that edit, so it adds only its own difference.
     """
     if record.age(changes).is_before(followed.age):
         return Unplanned(followed.files, is_outdated=True)
@@ -71,7 +75,10 @@ def since(followed: Followed, changes: Record, now: Files) -> Unplanned:
 
 
 def _with_difference(files: Files, before: Files, after: Files) -> Files:
-    """Return a node's files with the difference that a command made. One that replaces a lost file decides all."""
+    """Apply a command's change from `before` to `after` to a node's `files`, without the edits that `before` has.
+
+    If an edit had emptied a file, the command has set the configuration again, so its whole result counts.
+    """
     has_lost_luns = not _is_blank(files.content) and _is_blank(before.content)
     has_lost_overrides = not _is_blank(files.overrides) and _is_blank(before.overrides)
     if has_lost_luns or has_lost_overrides:
@@ -86,7 +93,10 @@ def _with_difference(files: Files, before: Files, after: Files) -> Files:
 
 
 def _with_settings(content: bytes, before: bytes, after: bytes) -> bytes:
-    """Return a multipath.cfg with the LUNs and properties that a command has set or removed. Raises Refused."""
+    """Return the multipath.cfg `content` with the LUNs and properties that differ from `before` to `after`.
+
+    This is a three-way merge of one command into the file without the edits. Raises Refused.
+    """
     text = content.decode(errors="replace")
     own = configuration.parse(text)
     old = configuration.parse(before.decode(errors="replace"))
