@@ -385,6 +385,7 @@ class ClusterSender:
         columns = self._live.columns
         fabric = self._live.fabric
         nodes_by_alert = {name: alert.nodes for name, alert in self.record.alerts.items()}
+        # a node whose current report has no connections at all is left out, because it has no state to be unknown
         unknown = (node for node in fabric.unknown if columns[node].doubt or columns[node].published.fabric)
         without_daemon = (node for node, column in columns.items() if _reports_no_daemon(column, self._wall_clock()))
         return Now(

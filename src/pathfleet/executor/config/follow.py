@@ -171,7 +171,10 @@ class Follower:
         self._wake.set()
 
     async def held(self, store: Store) -> Held | None:
-        """Return the change that this node holds back, if any. Raises DiskTrouble, Refused, StoreError."""
+        """Return the change that no command has planned, and that this node applies only after an admin accepts it.
+
+        It only asks, and adds no entry to the history of changes. Raises DiskTrouble, Refused, StoreError.
+        """
         if await proxmox.configures(store):
             return None
         cluster = await rollout_state.look(store, all_nodes=False)

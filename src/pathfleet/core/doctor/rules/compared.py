@@ -74,7 +74,7 @@ def _shared_part(weaknesses: Sequence[Weakness]) -> str | None:
         return "one path"
     if len({weakness.part for weakness in weaknesses}) > 1:
         return "one component each"
-    return weaknesses[0].own_part or weaknesses[0].part
+    return weaknesses[0].own_part or weaknesses[0].part  # the sentence has the node, which `own_part` leaves out
 
 
 @rule(

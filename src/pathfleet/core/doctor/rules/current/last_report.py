@@ -169,6 +169,7 @@ def _read_only_in_use(column: Column) -> set[str]:
     report = column.published.users
     read_only = [wwid for wwid, detail in column.details.items() if Flag.READ_ONLY in detail.flags]
     if column.published.fabric:
+        # while multipathd does not work, only this report has the read-only maps, each as the mark of its WWID
         read_only += _wwids(set(split(column.published.fabric.protected)), column.dm.had)
     if report is None or not read_only:
         return set()
@@ -218,7 +219,7 @@ def _disappeared(column: Column) -> set[str]:
 def _disconnected(column: Column) -> set[str]:
     """Return the LUNs that cannot be read now, and whose last known connections are all down."""
     report = column.published.fabric
-    if report is None or not report.last:
+    if report is None or not report.last:  # a node publishes the last paths only of LUNs that it cannot read
         return set()
     return _wwids(_marks_cut_off(report, report.down), column.had)
 
