@@ -73,6 +73,13 @@ def test_multipathd_dates_the_end_of_a_loss_that_was_not_watched(logged, now, en
     assert (failures.found.start, failures.found.end) == (100, end)
 
 
+def test_only_the_end_of_a_loss_waits_for_the_journal():
+    failures, lost = Failures(), reading("off", "failed")
+    failures.see(lost, USERS, 100)
+    assert not failures.losses.has_unwatched_end(lost.luns, 197)
+    assert failures.losses.has_unwatched_end(reading("off").luns, 197)
+
+
 def test_a_user_that_is_reported_just_after_the_failure_counts():
     failures = Failures()
     failures.see(reading("off", "failed"), Users(), 100)

@@ -81,9 +81,12 @@ class PathLosses:
             self._between.add(map_.uuid)
             self._not_back.add(map_.uuid)
 
-    def is_unwatched(self, now: int) -> bool:
-        """Return whether a loss can have ended long before the next reading, as after a restart of the agent."""
-        return now - self._seen_at > _WATCHED_SECONDS and any(loss.end is None for loss in self._losses.values())
+    def has_unwatched_end(self, luns: NodeReading, now: int) -> bool:
+        """Return whether a reading ends a loss that can have ended long before, as after a restart of the agent."""
+        if now - self._seen_at <= _WATCHED_SECONDS:
+            return False
+        lasting = {wwid for wwid, loss in self._losses.items() if loss.end is None}
+        return any(lun.active and lun.map.uuid in lasting for lun in luns.verdicts)
 
     def hear_paths(self, events: Iterable[Event]) -> None:
         """Add events of the journal, which date the end of a loss that was not watched."""
@@ -100,7 +103,7 @@ class PathLosses:
     def see(self, snapshot: NodeReading, users: Users | None, now: int) -> set[str]:
         """Add a reading, and return the LUNs without a path. `users` is None if they are unknown now."""
         luns = snapshot.luns
-        if self.is_unwatched(now):
+        if self.has_unwatched_end(luns, now):
             self._end_unwatched(luns, now)
         gone = snapshot.nvme.gone if snapshot.nvme and not snapshot.nvme.failing else {}
         pathless = {lun.map.uuid: lun for lun in luns.verdicts if not lun.active}

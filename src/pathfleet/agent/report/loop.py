@@ -255,7 +255,7 @@ class Agent:
             self._publisher.failures.logged.maps_read_at = began
             self._reboots.see(self.snapshot, self._publisher.failures.last_users.memory.last)
             self._on_snapshot(self.snapshot)
-            if self._publisher.failures.losses.is_unwatched(began):
+            if self._publisher.failures.losses.has_unwatched_end(self.snapshot.luns, began):
                 await asyncio.sleep(_JOURNAL_SECONDS)  # its messages date the end of the outage
             return self.snapshot
 
