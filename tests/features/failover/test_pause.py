@@ -23,7 +23,8 @@ def still(busy_ms=0, **fields):
 #: One request of 2 ms each 50 ms, and always 16 of them.
 LIGHT, FULL = flow(200, 400, 400), flow(80_000, 160_000, 10_000)
 SLOWER = flow(200, 4000, 4000)
-HANGS, NO_PATH = still(10_000, waits=True), still(waits=True, lacks_path=True)
+HANGS = still(10_000, waits=True, held_seconds=10)
+NO_PATH = still(waits=True, lacks_path=True, held_seconds=10)
 
 
 @table(
@@ -73,6 +74,11 @@ HANGS, NO_PATH = still(10_000, waits=True), still(waits=True, lacks_path=True)
             Pause(6, 20),
         ),
         "no path for two whole samples": ([LIGHT] * 3 + [NO_PATH], [NO_PATH, LIGHT, LIGHT, LIGHT], Pause(20, 40)),
+        "a rest before and after the loss is no pause": (
+            [LIGHT] * 3 + [still().joined(still()).joined(NO_PATH)],
+            [NO_PATH, still(), still(), LIGHT, LIGHT, LIGHT],
+            Pause(10, 80),
+        ),
         "it goes on": ([LIGHT] * 3 + [NO_PATH], [NO_PATH], Pause(20, None)),
         "the load had stopped": ([LIGHT] * 3 + [still()], [still()], None),
     },

@@ -84,7 +84,7 @@ class PauseMeter:
         self._first_at = self._first_at or now
         seconds, self._last_at = now - self._last_at, now
         wwids = {*grown, *self._steps}.union(*(measurement.following for measurement in self._measurements))
-        steps = {wwid: _step(luns[wwid], grown.get(wwid, NOTHING), seconds) for wwid in wwids if wwid in luns}
+        steps = {wwid: _step(luns[wwid], grown.get(wwid, NOTHING), seconds, now) for wwid in wwids if wwid in luns}
         earlier, self._steps = self._steps, {}
         for wwid, step in steps.items():
             known = pause.extended(earlier[wwid], step) if wwid in earlier else (step,)
@@ -130,16 +130,18 @@ def _usable_connections(lun: SampledLun) -> set[Pair]:
     return {sampled.pair for sampled in lun.paths if sampled.pair and usable(sampled.path)}
 
 
-def _step(lun: SampledLun, io: Stat, seconds: float) -> Step:
+def _step(lun: SampledLun, io: Stat, seconds: float, now: float) -> Step:
     """Return the step of one sample. `io` is that of the map, or the sum of the paths of a namespace."""
     if isinstance(lun.map, Namespace):  # its paths can be busy at the same time
         io = io._replace(busy_ms=min(io.busy_ms, round(1000 * seconds)))
-    paths = [(sampled.pair, sampled.grown or NOTHING) for sampled in lun.paths]
+    read = lun.paths if lun.at == now else []  # quiet LUNs take turns, and keep their last reading meanwhile
+    paths = [(sampled.pair, sampled.grown or NOTHING) for sampled in read]
     has_moved = io.read_bytes + io.write_bytes > 0
     has_load = lun.is_busy and pause.requests(io) >= seconds  # path checkers and scans stay below that
     lacks_path = not any(usable(sampled.path) for sampled in lun.paths)
-    waits = lacks_path or any(map(_stands_still, lun.paths))
+    waits = lacks_path or any(map(_stands_still, read))
     flows = has_moved and has_load and not waits
+    still_seconds = 0 if has_moved else seconds
     return Step(
         seconds=seconds,
         io=io,
@@ -148,7 +150,8 @@ def _step(lun: SampledLun, io: Stat, seconds: float) -> Step:
         busiest=max(paths, key=lambda path: path[1].busy_ms, default=(None, NOTHING)),
         waits=waits,
         lacks_path=lacks_path,
-        still_seconds=0 if has_moved else seconds,
+        still_seconds=still_seconds if read else 0,
+        held_seconds=still_seconds if waits else 0,
     )
 
 

@@ -26,6 +26,7 @@ class Step(NamedTuple):
 
     `slowest_ms`: the highest mean latency of a path. `busiest`: the path with the most busy time, and its I/O.
     `waits`: at the end, a path stood still or none was usable. `still_seconds`: the samples that moved no data.
+    `held_seconds`: those of them in which it waits, except the first after a rest.
     """
 
     seconds: float
@@ -36,6 +37,7 @@ class Step(NamedTuple):
     waits: bool = False
     lacks_path: bool = False
     still_seconds: float = 0
+    held_seconds: float = 0
 
     def joined(self, later: Step) -> Step:
         """Return one step for two in which no I/O flows."""
@@ -48,6 +50,7 @@ class Step(NamedTuple):
             busiest=(pair, added((of_path, later_of_path))) if pair == later_pair else busiest,
             lacks_path=self.lacks_path or later.lacks_path,
             still_seconds=self.still_seconds + later.still_seconds,
+            held_seconds=self.held_seconds + (later.held_seconds if self.waits else 0),
         )
 
     @property
@@ -110,8 +113,10 @@ def _pause_in(steps: Sequence[Step], usual: Sequence[Stat], lost: Collection[Pai
 
 def _observed_ms(steps: Sequence[Step]) -> float:
     """Return a time that some request has certainly waited."""
-    still_ms = 1000 * sum(step.still_seconds for step in steps)
-    if not any(step.lacks_path for step in steps):
+    if any(step.lacks_path for step in steps):
+        still_ms = 1000 * sum(step.held_seconds for step in steps)
+    else:
+        still_ms = 1000 * sum(step.still_seconds for step in steps)
         # the LUN can have been idle; a map is read only once its paths move, so its busy time can come late
         other_ms = 1000 * sum(step.seconds for step in steps[1:]) - still_ms
         still_ms = min(still_ms, sum(step.io.busy_ms for step in steps[1:]) - other_ms)

@@ -1,0 +1,29 @@
+"""The pauses that the meter takes from the samples of a node."""
+
+from pathfleet.agent.traffic.path_samples import SampledLun, SampledPath
+from pathfleet.core.traffic.rates import NOTHING, Stat
+from pathfleet.features.failover.meter import PauseMeter
+from tests.agent.readings import reading
+
+LOST, LEFT = ("host", "a"), ("host", "b")
+LIGHT = Stat(reads=200, read_bytes=819_200, read_ms=400, busy_ms=400)
+HANG = Stat(reads=3, read_bytes=12_288, read_ms=7600, busy_ms=7600)
+
+
+def lun_over(*pairs):
+    map_ = reading("off").luns.verdicts[0].map
+    return SampledLun(map_, [SampledPath(map_.path_groups[0].paths[0], 0, pair, "") for pair in pairs])
+
+
+def test_a_quiet_lun_that_waits_for_its_turn_does_not_repeat_its_hang():
+    meter = PauseMeter(None)
+    before, after = {"w": lun_over(LOST, LEFT)}, {"w": lun_over(LOST, LEFT)}
+    after["w"].paths[0].path = reading("off", "failed").luns.verdicts[0].map.path_groups[0].paths[0]
+    for number, io in enumerate([*[LIGHT] * 7, HANG, None, None], 1):
+        luns, now = before if io is LIGHT else after, 10.0 * number
+        if io:
+            luns["w"].at, luns["w"].is_busy = now, io is LIGHT
+            luns["w"].paths[0].grown, luns["w"].paths[1].grown = io, NOTHING
+        meter.sample(luns, {"w": io} if io else {}, now)
+    (change,) = meter.changes.changes
+    assert change.pause.at_least == 7
