@@ -1,8 +1,10 @@
 """Which time counts as the last failover of a part, and what is said about it."""
 
+from msgspec.structs import replace
+
 from pathfleet.features.failover.core.document import PathChange, Pause
-from pathfleet.features.failover.core.evidence import Evidence, pause_text
-from pathfleet.features.history.core.document import Outage
+from pathfleet.features.failover.core.evidence import Evidence, failed_io_text, pause_text
+from pathfleet.features.history.core.document import HarmIntervals, Outage, PastHarm
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, column, followed
 from tests.core.tables import table
 
@@ -41,6 +43,7 @@ UNSEEN, IDLE = (f"not measured on n1 ({reason})" for reason in ("no sample shows
             [lost(910, 32, 33)],
             (900, "between 32 and 33 s"),
         ),
+        "it was added later": ([down(1000)], [PathChange(1005, frozenset([("a", "b")]), NONE)], None),
         "another port": ([down(1000, PORT_B)], [], None),
         "the whole node": ([down(1000, "node:n1")], [lost(1005, 0, 1)], None),
         "only slow": ([down(1000, f"slow:{PORT_A}")], [], None),
@@ -55,3 +58,31 @@ def test_the_last_failover_of_a_port(outages, changes, expected):
 def test_a_node_without_samples_gives_its_reason():
     (failover,) = Evidence(SAN, [down(1000)], {}, {"n1": "io-sampling is off"}).of_parts([PORT_A]).last
     assert pause_text(failover) == "not measured on n1 (io-sampling is off)"
+
+
+@table(
+    ("planned", "expected"),
+    {"a window for the repair": ((False, True), False), "an overdue window": ((True, False), True)},
+)
+def test_a_failover_is_planned_if_it_began_in_a_window(planned, expected):
+    spans = (1000, 1050), (1050, 1100)
+    times = [HarmIntervals((span,), ("n1",), (), is_planned) for span, is_planned in zip(spans, planned, strict=True)]
+    harm = PastHarm("fewer", "", "warning", 1000, 1100, ("n1",), (), 1, (), 0, tuple(reversed(times)))
+    outage = replace(down(1000), severity="warning", harm=(harm,))
+    (failover,) = Evidence(SAN, [outage], {}, {}).of_parts([PORT_A]).last
+    assert failover.planned is expected
+
+
+@table(
+    ("outage", "changes", "expected"),
+    {
+        "measured": (down(1000), [lost(1005, 0, 1)], "none"),
+        "idle": (down(1000), [lost(1005)], "none"),
+        "the agent was stopped": (down(1000), [], "none seen"),
+        "a LUN still has no path": (down(1000), [lost(1005, 90, None)], "none seen"),
+        "the port is still down": (replace(down(1000), end=None), [lost(1005)], "none seen"),
+    },
+)
+def test_no_failed_io_needs_evidence(outage, changes, expected):
+    (failover,) = Evidence(SAN, [outage], {"n1": changes}, {}).of_parts([PORT_A]).last
+    assert failed_io_text(failover) == expected

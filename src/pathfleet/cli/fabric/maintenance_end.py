@@ -111,9 +111,11 @@ def _with_failovers(ctx: click.Context, window: MaintenanceWindow) -> MeasuredWi
 def _failover_lines(window: MeasuredWindow) -> list[str]:
     if window.failovers is None:
         return ["Longest pause of I/O: unknown, because the agent gave no answer. See `pathfleet report` later."]
+    # a node reports failed I/O only once the LUN has a path again
+    no_failure = "No failed I/O was reported so far." if window.missing else "No I/O failed."
     lines = []
     for failover in window.failovers:
-        failed = "I/O failed." if failover.io_failed else "No I/O failed."
+        failed = "I/O failed." if failover.io_failed else no_failure
         lines.append(f"Longest pause of I/O without {failover.title}: {pause_text(failover)}. {failed}")
     return lines
 

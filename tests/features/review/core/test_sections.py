@@ -62,7 +62,7 @@ def test_each_component_has_a_row_with_its_last_failover_and_failed_io_comes_fir
     failovers = Failovers((switch, port), {"switch:B/1": "san-b"})
     assert [(title, when.split()[-1], *rest) for title, when, *rest in rows("Failover", failovers=failovers)] == [
         ("port 1", "unplanned", "not measured on pve1 (no I/O ran)", "some"),
-        ("san-a", "planned", "between 15 and 17 s; not measured on pve2 (io-sampling is off)", "none"),
+        ("san-a", "planned", "between 15 and 17 s; not measured on pve2 (io-sampling is off)", "none seen"),
     ]
     assert "Never tested: san-b." in blocks("Failover", failovers=failovers)
 

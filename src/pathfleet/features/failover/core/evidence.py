@@ -29,6 +29,7 @@ _NO_FAILOVER: Final = frozenset(["array", "access", "node"])
 _APART_SECONDS: Final = 30
 _IDLE: Final = "no I/O ran"
 _UNSEEN: Final = "no sample shows the loss"
+_NOT_LOST: Final = "only other paths were lost"
 
 
 class Downtime(Struct, frozen=True):
@@ -94,10 +95,12 @@ class Evidence:
         idle = None
         for downtime in sorted(downtimes, key=lambda downtime: -downtime.start):
             failover = self.during(part, downtime)
-            if failover.pause or failover.io_failed or set(failover.not_measured.values()) - {_IDLE}:
+            reasons = set(failover.not_measured.values())
+            if reasons <= {_NOT_LOST} and not failover.pause:
+                continue  # no LUN had a path through the part then, as before it was installed
+            if failover.pause or failover.io_failed or reasons - {_IDLE, _NOT_LOST}:
                 return failover
-            if failover.not_measured:  # else its node had no LUN through the part
-                idle = idle or failover
+            idle = idle or failover
         return idle
 
     def during(self, part: Part, downtime: Downtime) -> Failover:
@@ -127,6 +130,8 @@ class Evidence:
         """Return the longest pause of a node without these connections, or why it is unknown."""
         changes = [change for change in self._changes.get(node, ()) if downtime.reaches(change.time, change.time)]
         losses = [change.pause for change in changes if change.lost & pairs]
+        if not losses and any(change.lost for change in changes):
+            return _NOT_LOST
         if not losses:
             return self._silent.get(node, _UNSEEN)
         # a quick return of the paths proves nothing about their loss
@@ -151,8 +156,20 @@ def _downtime(outage: Outage, stalls: Iterable[Outage]) -> Downtime:
     for stall in stalls:
         if stall.end and abs(stall.end - outage.start) <= _APART_SECONDS and {*stall.nodes} & {*outage.nodes}:
             start = min(start, stall.start)
-    has_planned_harm = any(times.is_planned for harm in outage.harm or () for times in harm.intervals)
-    return Downtime(start, outage.end, outage.nodes, is_planned=has_planned_harm or outage.severity == "info")
+    # a window for the repair does not make the failure planned
+    intervals = (times for harm in outage.harm or () for times in harm.intervals)
+    starts = [(since, times.is_planned) for times in intervals for since, _ in times.spans]
+    _, began_planned = min(starts, default=(start, False))
+    return Downtime(start, outage.end, outage.nodes, is_planned=began_planned or outage.severity == "info")
+
+
+def failed_io_text(failover: Failover) -> str:
+    """Return whether I/O failed. A node reports that only once the LUN has a path again, and only while it runs."""
+    if failover.io_failed:
+        return "some"
+    may_go_on = failover.end is None or (failover.pause and failover.pause.at_most is None)
+    is_unwatched = not set(failover.not_measured.values()) <= {_IDLE, _NOT_LOST}
+    return "none seen" if may_go_on or is_unwatched else "none"
 
 
 def pause_text(failover: Failover) -> str:

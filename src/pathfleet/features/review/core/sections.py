@@ -9,7 +9,7 @@ from typing import Final
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.text.words import and_more, count, listed
 from pathfleet.core.text.zones import READER_ZONE
-from pathfleet.features.failover.core.evidence import pause_text
+from pathfleet.features.failover.core.evidence import failed_io_text, pause_text
 from pathfleet.features.history.core.words import moment
 from pathfleet.features.review.core import past_sections as past
 from pathfleet.features.review.core.document import OpenItems, Redundancy, SanReport
@@ -103,7 +103,7 @@ def _failovers(report: SanReport, *, is_brief: bool) -> Iterator[Block | Detail]
     rows = []
     for failover in sorted(report.failovers.last, key=lambda failover: not failover.io_failed):
         kind = "planned" if failover.planned else "unplanned"
-        failed = "some" if failover.io_failed else "none"
+        failed = failed_io_text(failover)
         rows.append((failover.title, f"{moment(failover.start)}, {kind}", pause_text(failover), failed))
     yield Detail(Table(("Component", "Last down", "Longest pause", "Failed I/O"), rows))
     if is_brief:
