@@ -13,7 +13,7 @@ from pathfleet.features.history.api.days import trends
 from pathfleet.features.history.core.days.rows import DAY_SECONDS, DayRow, Requests, day_of
 from pathfleet.features.history.core.days.trends import _of_ports
 from pathfleet.features.history.core.faults import Wanted
-from pathfleet.features.history.service import recorder_of
+from pathfleet.features.history.service import HistoryService, recorder_of
 from tests.cluster.holders import large_cluster
 from tests.lab.demos import furnished
 from tests.truth.admin import rehearse, site
@@ -43,7 +43,7 @@ async def next_morning():
 
 async def rows_on(services, nodes, days):
     """Return the rows that all these nodes have."""
-    first, *others = [(await services[node].days.days(days))[0] for node in nodes]
+    first, *others = [(await services[node].feature(HistoryService).days.days(days))[0] for node in nodes]
     assert others == [first] * len(others)
     return first
 
@@ -59,7 +59,7 @@ def test_all_nodes_have_the_same_days_after_a_stop_and_without_the_node_that_mea
         (row,) = (await rows_on(services, ["pve1", "pve2"], days)).values()
         assert row.seconds.keys() == {"pve1", "pve2"}
         assert row.nodes == ("pve1", "pve2", "pve3")
-        assert (await services["pve1"].days.days(days))[1].keys() == {"pve3"}
+        assert (await services["pve1"].feature(HistoryService).days.days(days))[1].keys() == {"pve3"}
         (damaged,) = (port for port, errors in row.link_errors.items() if errors)
         assert damaged.startswith("host-port:pve1/")
         assert 0.5 < row.requests[admin.wwid("vm1")].latency_ms("read") < 1.5
@@ -116,7 +116,7 @@ def test_each_drop_of_a_flapping_port_counts_once_and_a_switch_counts_for_no_por
         await admin.breaks("switch-b")
         await admin.repairs("switch-b")
         now = int(time.time())
-        faults = await services["pve2"].history.outages(Wanted(0, now))
+        faults = await recorder_of(services["pve2"]).outages(Wanted(0, now))
         ports = _of_ports([], range(day_of(now), day_of(now) + 1), faults, (), None)
         assert [(port[:15], measures["drops"]) for port, measures in ports] == [("host-port:pve1/", [6])]
 
@@ -131,7 +131,7 @@ async def test_a_holder_adds_the_share_of_a_node_without_the_view(services, tmp_
         for node, service in services.items():
             share = DayRow({node: DAY_SECONDS}, {"a": Requests(1, 2, 3, 4)})
             await recorder_of(service).write(partial(day_tables.put, scope="own", day=day, row=share))
-        rows, silent = await services["real1"].days.days(range(day, day + 1))
+        rows, silent = await services["real1"].feature(HistoryService).days.days(range(day, day + 1))
         assert rows[day].requests == {"a": Requests(2, 4, 6, 8)}
         assert (len(silent), len(rows[day].nodes)) == (31, 33)
         assert rows[day].recorded == round(2 / 33, 3)
