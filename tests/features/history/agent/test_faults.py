@@ -59,6 +59,22 @@ def test_filters_use_the_guests_of_that_time_and_keep_what_is_not_recorded(db):
     ]
 
 
+@pytest.mark.parametrize(
+    ("name", "end", "harm", "watched", "is_fault"),
+    [
+        pytest.param("unsteady:a", None, None, (0, 500), False, id="advice"),
+        pytest.param("unsteady:a", 400, None, (101, 500), False, id="past advice"),
+        pytest.param("unsteady:a", 400, "unreliable", (0, 500), True, id="flapping"),
+        pytest.param("unsteady:a", 400, None, (450, 500), True, id="only causes were recorded"),
+        pytest.param("a", 400, None, (0, 500), True, id="another cause"),
+    ],
+)
+def test_the_advice_about_occasional_losses_is_no_fault(db, *, name, end, harm, watched, is_fault):
+    record(db, name, "", 100, end, harm=harm)
+    faults.add_watched(db, watched)
+    assert ids(db) == (name if is_fault else "")
+
+
 @pytest.mark.system
 def test_filters_state_only_their_own_harm_and_the_row_of_a_large_cluster_is_small(db):
     chance = random.Random(1)

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
+from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.features.history.agent import intervals, labels, slow_times, tables
 from pathfleet.features.history.core import packing
 from pathfleet.features.history.core.availability import WITHOUT_IO
@@ -262,9 +263,11 @@ def find(
     The file may lack the `held` episodes, and the `ends` of causes.
     """
     since, until = wanted.since, wanted.until
-    found = [*islice(_outages(db, wanted, held, ends), wanted.limit + 1)]
+    covered = watched(db)
+    faults = (outage for outage in _outages(db, wanted, held, ends) if not _is_advice(outage, covered))
+    found = [*islice(faults, wanted.limit + 1)]
     cut = max(since, min(found.pop().shown_until or until, until)) if found[wanted.limit :] else None
-    covered, (first, last) = watched(db), tables.extent(db)
+    first, last = tables.extent(db)
     if skipped := without(tables.skipped(db), covered, 0, _OPEN):
         found = [_with_skipped(outage, skipped) for outage in found]
     first = min([first or until, *(start for start, _ in covered)])
@@ -278,6 +281,14 @@ def find(
         only_causes=tuple(span for span in partly if span[1] - span[0] > _HANDOVER_SECONDS or span == (since, until)),
         cut=cut,
     )
+
+
+def _is_advice(outage: Outage, covered: Iterable[Span]) -> bool:
+    """Return whether a cause only counts the occasional losses of a part. It would prolong their incidents by days."""
+    if mode_of(outage.id) is not Mode.UNSTEADY or outage.severity in ("error", "warning"):
+        return False
+    # a part that flaps is a warning, but that is known only of the times in which problems were recorded
+    return bool(within(covered, outage.start, outage.end or _OPEN))
 
 
 def _with_skipped(outage: Outage, skipped: Iterable[Span]) -> Outage:
