@@ -52,6 +52,9 @@ async def test_three_occasions_are_advice(tmp_path, monkeypatch):
         await fleet.admin.types("status --one-line", code=0)
         assert "flapping" not in await output(fleet, "status")
         assert "were lost 3 times within a week" in await output(fleet, "doctor")
+        assert "within a week" in await output(fleet, "history --changes")
+        (incident,) = (await fleet.admin.reads("history --outages"))["incidents"]
+        assert incident["end"] is not None
 
 
 @in_simulated_time
