@@ -486,7 +486,7 @@ async def _follow(lines, directory):
         history = (await command("pathfleet history --changes")).out.partition("recording starts\n")[2].splitlines()
         if component == "pve3":
             assert history.pop().endswith("node pve3  rebooted")
-        assert [each.split()[2] for each in history] == ["maintenance"] * (len(lines) // 3), history
+        assert [each.split()[3] for each in history] == ["maintenance"] * (len(lines) // 3), history
         after = await live.look(store)
         assert after.document().problems == ()
         assert (after.fabric.parts.keys() == parts.keys()) != ("adapter" in lines[0])

@@ -58,4 +58,4 @@ async def _overdue(demo):
         await asyncio.sleep(60)
         await output("doctor unmute part-down --subject left")
         history = (await output("history --changes --cause left")).partition("recording starts\n")[2].splitlines()
-        assert sorted(each.split()[2] for each in history) == ["cause", "maintenance"]
+        assert sorted(each.split()[3] for each in history) == ["cause", "maintenance"]

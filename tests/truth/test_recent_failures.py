@@ -55,7 +55,7 @@ async def test_an_outage_counts_for_a_day_unless_a_window_planned_it(admin):
     san = live.fabric
     for hours, expected in {23: [port], 25: []}.items():
         later = time.time() + hours * 3600
-        failures = recent_failures(replace(san.snapshot, followed_at=later), san.named("switch:A/1"), san.names)
+        failures = recent_failures(replace(san.san_state, followed_at=later), san.named("switch:A/1"), san.names)
         assert [failure.part for failure in failures] == expected
 
 
