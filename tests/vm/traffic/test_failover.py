@@ -19,13 +19,13 @@ _BEFORE, _AFTER = "sleep 55", "sleep 35"
 def under_fio(node, fault):
     """Return by service the longest latency of fio around a fault, in seconds."""
     jobs = " ".join(f"--name={service} --filename={disk}" for service, disk in DISK.items())
-    node.run(f"systemctl stop load; systemd-run --collect --unit=fio -p KillMode=mixed {FIO} {jobs}; {_BEFORE}")
+    node.run(f"systemctl stop load; systemd-run --collect --unit=paced -p KillMode=mixed {FIO} {jobs} && {_BEFORE}")
     try:
         fault()
         node.until_cells(*["degraded 1/2"] * len(DISK))
         node.run(_AFTER)
     finally:
-        node.run("systemctl stop fio")
+        node.run("systemctl stop paced")
     printed = node.run("cat /run/fio.json")
     result, _ = json.JSONDecoder().raw_decode(printed[printed.index("{") :])  # a line about the signal comes first
     assert [job["error"] for job in result["jobs"]] == [0, 0]
