@@ -117,7 +117,7 @@ def _uptime(truth, row, name, since, until):
 
 
 def _incidents(truth, report, since, until):
-    """Each outage is in an incident, and each incident began in a time of trouble."""
+    """Each outage is in an incident, and each incident began and ended in a time of trouble."""
     incidents = [(incident["start"], incident["end"] or until) for incident in report["past"]["incidents"]]
     for guest in sorted(truth.guests):
         for start, end in clipped(truth.times("without-io", guest), since, until):
@@ -127,6 +127,11 @@ def _incidents(truth, report, since, until):
     for incident in report["past"]["incidents"]:
         if not any(start <= incident["start"] <= end for start, end in troubled):
             yield f"nothing happened at {_shown(incident['start'])}, the start of {incident['title']!r}"
+        if incident["end"] is None:
+            yield f"{incident['title']!r} of {_shown(incident['start'])} has no end"
+            continue
+        if not any(start <= incident["end"] <= end for start, end in troubled):
+            yield f"nothing happened at {_shown(incident['end'])}, the end of {incident['title']!r}"
         for harm in incident["harm"]:
             if harm["kind"] in ("no-path", "stalled", "suspended"):
                 yield from _harm(truth, harm, incident["start"] - _EDGE_SECONDS, incident["end"] + _EDGE_SECONDS)
