@@ -26,9 +26,9 @@ _PAGE_RETRY_SECONDS: Final = 45
 #: The length of a message that a route keeps refusing, although it accepts others.
 _BRIEF: Final = 500
 #: How HTTP and SMTP say that a message is too long. The second is the enhanced status code of RFC 3463.
-_TOO_LONG: Final = re.compile(r"(^|error=|status: |status code )413\b|\b552\b.*\b5\.3\.4\b")
+_TOO_LONG: Final = re.compile(r"(^|error=|status: |status code |HTTP status )413\b|\b552\b.*\b5\.3\.4\b")
 #: Many services say it this way. It can have other reasons, so it counts from the second try on.
-_INVALID: Final = re.compile(r"(^|error=|status: |status code )(400|422)\b")
+_INVALID: Final = re.compile(r"(^|error=|status: |status code |HTTP status )(400|422)\b")
 
 
 def due(record: Record, now: int) -> dict[str, Message]:
