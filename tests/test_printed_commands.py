@@ -19,6 +19,7 @@ PLAIN = {
     ("cli/view/overview.py", "option"),
     ("core/config/hiding.py", "wwids"),
     ("cli/store/store.py", "copy"),
+    ("cli/storage/luns.py", "wwid"),
     ("executor/config/holding.py", "self.edit"),
     ("system/services/pvesh.py", "path"),
     ("cli/alerts/alerts.py", "name"),

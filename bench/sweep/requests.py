@@ -212,6 +212,7 @@ _READS = """
 /nodes/{node}/multipath/io/history/{span}
 /nodes/{node}/multipath/io/luns
 /nodes/{node}/multipath/load
+/nodes/{node}/multipath/path-changes
 /nodes/{node}/multipath/load/history/{span}/{kind}/{key}
 /nodes/{node}/multipath/ports
 /nodes/{node}/multipath/settings/{wwid}
@@ -283,6 +284,7 @@ REQUESTS = (
     *_commands("name remove {unused} --dry-run", "name set {unused} spare --yes"),
     *_commands("maintenance extend --for 2h --dry-run\nmaintenance end --no-outage --dry-run", _WINDOW),
     _route("GET ~/maintenance/progress", after=_WINDOW),
+    _route("GET ~/failovers/{window}", after=_WINDOW),
     _plan("POST ~/maintenance/extend", _WINDOW, id="{window}", seconds=7200),
     _plan("POST ~/maintenance/end", _WINDOW, id="{window}", force=True),
 )

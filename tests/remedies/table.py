@@ -191,7 +191,7 @@ TABLE = {
         "ip -d address", "journalctl --since today", "journalctl -b", "nvme list", "pvs -a",
         "ss -xlp", "systemctl status systemd-journald",
         *_own("alerts routes", "config diff", "config export", "config history", "config lint"),
-        *_own("config lun list"),
+        *_own("config lun list", "report"),
         *_own("config properties", "config show", "config status", "doctor", "doctor mutes", "fabric list", "history"),
         *_own("maintenance list", "maps", "status", "storage list", "storage status", "store check"),
     ],

@@ -3,7 +3,8 @@
 from msgspec.structs import replace
 
 from pathfleet.features.failover.core.document import PathChange, Pause
-from pathfleet.features.failover.core.evidence import Evidence, failed_io_text, pause_text
+from pathfleet.features.failover.core.evidence import Evidence
+from pathfleet.features.failover.core.words import failed_io_text, pause_text
 from pathfleet.features.history.core.document import HarmIntervals, Outage, PastHarm
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, column, followed
 from tests.core.tables import table

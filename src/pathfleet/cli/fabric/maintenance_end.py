@@ -35,7 +35,7 @@ from pathfleet.core.fabric.model.ids import nodes_among
 from pathfleet.core.text.plan import Dangerous
 from pathfleet.errors import PathfleetError
 from pathfleet.features.failover.core.document import Failover
-from pathfleet.features.failover.core.evidence import pause_text
+from pathfleet.features.failover.core.words import pause_text
 from pathfleet.store import Store
 
 _EXIT_OUTAGE: Final = 1

@@ -16,9 +16,9 @@ from pathfleet.core.fabric.model.parts import DIRECT_CABLES, KINDS, ConnectionSe
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.report.fabric import Pair, portal_of
 from pathfleet.core.text.typed_names import in_order, natural
-from pathfleet.core.text.words import listed
 from pathfleet.errors import NotFound
 from pathfleet.features.failover.core.document import Failover, Failovers, PathChange, Pause, longest
+from pathfleet.features.failover.core.words import IDLE, NOT_LOST, UNSEEN
 from pathfleet.features.history.core.document import Outage
 
 #: In the order of a report.
@@ -27,9 +27,6 @@ _TESTED: Final = ("fabric", "switch", "controller", "array-port", "host-port")
 _NO_FAILOVER: Final = frozenset(["array", "access", "node"])
 #: A node samples its paths within this time of the start or end of a cause.
 _APART_SECONDS: Final = 30
-_IDLE: Final = "no I/O ran"
-_UNSEEN: Final = "no sample shows the loss"
-_NOT_LOST: Final = "only other paths were lost"
 
 
 class Downtime(Struct, frozen=True):
@@ -96,9 +93,9 @@ class Evidence:
         for downtime in sorted(downtimes, key=lambda downtime: -downtime.start):
             failover = self.during(part, downtime)
             reasons = set(failover.not_measured.values())
-            if reasons <= {_NOT_LOST} and not failover.pause:
+            if reasons <= {NOT_LOST} and not failover.pause:
                 continue  # no LUN had a path through the part then, as before it was installed
-            if failover.pause or failover.io_failed or reasons - {_IDLE, _NOT_LOST}:
+            if failover.pause or failover.io_failed or reasons - {IDLE, NOT_LOST}:
                 return failover
             idle = idle or failover
         return idle
@@ -113,7 +110,7 @@ class Evidence:
         pause = longest([result for result in results.values() if isinstance(result, Pause)])
         reasons = {node: result for node, result in results.items() if isinstance(result, str)}
         if pause:
-            reasons = {node: reason for node, reason in reasons.items() if reason != _IDLE}
+            reasons = {node: reason for node, reason in reasons.items() if reason != IDLE}
         failures = (harm for harm in self._failures if pairs.keys() & harm.nodes)
         return Failover(
             id=part.id,
@@ -131,12 +128,12 @@ class Evidence:
         changes = [change for change in self._changes.get(node, ()) if downtime.reaches(change.time, change.time)]
         losses = [change.pause for change in changes if change.lost & pairs]
         if not losses and any(change.lost for change in changes):
-            return _NOT_LOST
+            return NOT_LOST
         if not losses:
-            return self._silent.get(node, _UNSEEN)
+            return self._silent.get(node, UNSEEN)
         # a quick return of the paths proves nothing about their loss
         returns = [change.pause for change in changes if change.back & pairs] if any(losses) else []
-        return longest([*filter(None, (*losses, *returns))]) or _IDLE
+        return longest([*filter(None, (*losses, *returns))]) or IDLE
 
 
 def _testable(parts: Collection[Part]) -> list[Part]:
@@ -161,22 +158,3 @@ def _downtime(outage: Outage, stalls: Iterable[Outage]) -> Downtime:
     starts = [(since, times.is_planned) for times in intervals for since, _ in times.spans]
     _, began_planned = min(starts, default=(start, False))
     return Downtime(start, outage.end, outage.nodes, is_planned=began_planned or outage.severity == "info")
-
-
-def failed_io_text(failover: Failover) -> str:
-    """Return whether I/O failed. A node reports that only once the LUN has a path again, and only while it runs."""
-    if failover.io_failed:
-        return "some"
-    may_go_on = failover.end is None or (failover.pause and failover.pause.at_most is None)
-    is_unwatched = not set(failover.not_measured.values()) <= {_IDLE, _NOT_LOST}
-    return "none seen" if may_go_on or is_unwatched else "none"
-
-
-def pause_text(failover: Failover) -> str:
-    """Return the pause in words, with the nodes that did not measure it."""
-    nodes_by_reason = defaultdict[str, list[str]](list)
-    for node, reason in failover.not_measured.items():
-        nodes_by_reason[reason].append(node)
-    clauses = [failover.pause.text] if failover.pause else []
-    clauses += [f"not measured on {listed(nodes)} ({reason})" for reason, nodes in nodes_by_reason.items()]
-    return "; ".join(clauses) or "not measured"

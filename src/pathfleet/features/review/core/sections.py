@@ -9,7 +9,7 @@ from typing import Final
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.text.words import and_more, count, listed
 from pathfleet.core.text.zones import READER_ZONE
-from pathfleet.features.failover.core.evidence import failed_io_text, pause_text
+from pathfleet.features.failover.core.words import failed_io_text, pause_text
 from pathfleet.features.history.core.words import moment
 from pathfleet.features.review.core import past_sections as past
 from pathfleet.features.review.core.document import OpenItems, Redundancy, SanReport
