@@ -1,7 +1,9 @@
 """For how long a guest could do I/O in the 1,000 seconds of a report."""
 
+import msgspec
+
 from pathfleet.features.history.core.availability import Intervals, Selection, availability
-from pathfleet.features.history.core.document import LunDowntime
+from pathfleet.features.history.core.document import LunDowntime, Uptime
 from pathfleet.features.history.core.hits import Share, reach_of
 from tests.core.tables import table
 
@@ -140,3 +142,11 @@ def test_a_report_about_a_component_has_only_its_luns_and_nodes(selected, guests
     assert [uptime.name for uptime in figures.guests] == guests
     assert [uptime.name for uptime in figures.luns] == luns
     assert figures.incomplete_nodes == incomplete
+
+
+def test_figures_that_a_holder_sends_without_coverage_are_read():
+    sent = b"""{"name": "VM 1", "nodes": ["a"], "without-io-seconds": 5, "planned-seconds": 0, "failed-io-count": 0,
+    "last-path-seconds": 0, "unknown-seconds": 0, "available-seconds": 95, "counted-seconds": 100, "available": 0.95,
+    "is-upper-bound": false}"""
+    uptime = msgspec.json.decode(sent, type=Uptime)
+    assert (uptime.available, uptime.coverage) == (0.95, None)

@@ -241,7 +241,8 @@ class Uptime(Struct, frozen=True, rename="kebab"):
     counted_seconds: int
     available: float | None
     is_upper_bound: bool
-    coverage: float
+    #: None if a holder of the view with the previous release has made the figures.
+    coverage: float | None = None
 
 
 class LunDowntime(Struct, frozen=True, rename="kebab"):
